@@ -11,7 +11,7 @@ use shoal_rmw::cdr::{ArrayBuffer, BorrowedArray, Plan, Progress};
 use shoal_rmw::{Held, Incoming, Outgoing, CDR_LITTLE_ENDIAN};
 
 use crate::boundary::{Failure, In, InOut};
-use crate::in_place::{self, Around, Arrays, Room};
+use crate::in_place::{self, Around, ArrayLoan, Arrays};
 use crate::sys;
 use crate::typesupport::{heap, MessageType};
 
@@ -69,12 +69,17 @@ impl<'a> Typed<'a> {
         Ok((size, found.map(|found| Around { before: found.start, after: size - found.end })))
     }
 
-    /// Serializes the other fields around an array that is already in `room`, the shared memory that the publisher has
-    /// lent. Returns the range of the body in the room, or `None` if the fields do not fit.
-    pub fn write_around(&self, size: usize, around: Around, room: &Room) -> shoal_rmw::Result<Option<Range<usize>>> {
-        let Some(part) = room.part_for(size, around.before) else { return Ok(None) };
+    /// Serializes the other fields around an array that is already in `loan`, the shared memory that the publisher has
+    /// lent. Returns the range of the body in the loan, or `None` if the fields do not fit.
+    pub fn write_around(
+        &self,
+        size: usize,
+        around: Around,
+        loan: &ArrayLoan,
+    ) -> shoal_rmw::Result<Option<Range<usize>>> {
+        let Some(part) = loan.part_for(size, around.before) else { return Ok(None) };
         // SAFETY: `part_for` has returned the range. The user does not touch the memory while the message is published.
-        let body = unsafe { room.body(&part) };
+        let body = unsafe { loan.body(&part) };
         Ok(Some(part.start..part.start + self.write(body)?))
     }
 }

@@ -83,4 +83,4 @@ pub use waiting::wait::{wait, wait_in};
 pub use waiting::waitable::Waitable;
 pub use writing::data_writer::flow::{Offered, StreamState};
 pub use writing::data_writer::progress::ReaderLag;
-pub use writing::lent::Lent;
+pub use writing::loan::LoanedBuffer;

@@ -3,10 +3,10 @@
 use std::ffi::c_void;
 
 use shoal_rmw::cdr::BorrowedArray;
-use shoal_rmw::{ArrayUse, Lent, Publisher};
+use shoal_rmw::{ArrayUse, LoanedBuffer, Publisher};
 
 use crate::boundary::{exports, Failure, In, InOut};
-use crate::in_place::{self, Room};
+use crate::in_place::{self, ArrayLoan};
 use crate::message::{Serialized, Typed};
 use crate::sys;
 use crate::trace::{self, Traced};
@@ -33,7 +33,7 @@ fn publish(
 ) -> Result<(), Failure> {
     if let Some(arrays) = in_place::arrays(message.pointer_or_null().cast()) {
         let sender = publisher.handle()?.publisher.get()?;
-        let own = arrays.room().and_then(|(room, array)| Some((room, room.lent_by(&sender)?, array)));
+        let own = arrays.loan().and_then(|(loan, array)| Some((loan, loan.lent_by(&sender)?, array)));
         if let Some(own) = own {
             return publish_lent(publisher, &sender, message, own);
         }
@@ -63,7 +63,7 @@ fn publish_lent(
     publisher: In<sys::rmw_publisher_t>,
     sender: &Publisher,
     message: In<c_void>,
-    (room, lent, array): (&Room, Lent, &BorrowedArray),
+    (loan, lent, array): (&ArrayLoan, LoanedBuffer, &BorrowedArray),
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let typed = Typed::new(&data.message.plan, message)?;
@@ -72,18 +72,18 @@ fn publish_lent(
     let written = match around {
         Some(around) => {
             data.margins.record(around);
-            typed.write_around(size, around, room)?
+            typed.write_around(size, around, loan)?
         }
         None => None,
     };
     sender.set_array_use(if written.is_some() { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
     let sent = match written {
-        Some(body) => sender.publish_room(lent, body, &traced),
+        Some(body) => sender.publish_buffer(lent, body, &traced),
         None => sender.publish(&Traced(typed, traced)),
     };
-    if sent.is_ok() && room.is_kept() {
-        room.mark_sent();
-    } else if sent.is_ok() || !sender.has_room(lent) {
+    if sent.is_ok() && loan.is_kept() {
+        loan.mark_sent();
+    } else if sent.is_ok() || !sender.is_on_loan(lent) {
         // SAFETY: the message is initialized, and only this call uses it.
         drop(unsafe { in_place::take_out(message.pointer()?.cast()) });
     }

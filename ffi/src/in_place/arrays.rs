@@ -6,7 +6,7 @@ use shoal_rmw::cdr::BorrowedArray;
 use shoal_rmw::{Held, SharedBytes};
 
 use super::by_address::ByAddress;
-use super::room::Room;
+use super::loan::ArrayLoan;
 use crate::typesupport::{ArrayPath, MessageType};
 
 /// All values of [`Arrays`], by their own address. In Python, they outlive their C messages.
@@ -25,7 +25,7 @@ enum ArrayStorage {
     /// The arrays of a received message. The publisher does not reuse their memory while it is held.
     Received(Held),
     /// A publisher has lent the memory, so that the user can write an array there and publish it.
-    Lent(Room),
+    Lent(ArrayLoan),
 }
 
 impl Arrays {
@@ -35,8 +35,8 @@ impl Arrays {
     }
 
     /// An array in lent memory, which the user writes.
-    pub fn lent(message_type: &Arc<MessageType>, borrowed: BorrowedArray, room: Room) -> Arc<Arrays> {
-        Arrays::new(message_type, vec![borrowed], ArrayStorage::Lent(room))
+    pub fn lent(message_type: &Arc<MessageType>, borrowed: BorrowedArray, loan: ArrayLoan) -> Arc<Arrays> {
+        Arrays::new(message_type, vec![borrowed], ArrayStorage::Lent(loan))
     }
 
     fn new(message_type: &Arc<MessageType>, borrowed: Vec<BorrowedArray>, memory: ArrayStorage) -> Arc<Arrays> {
@@ -49,7 +49,7 @@ impl Arrays {
     pub fn all_shared_bytes() -> Vec<SharedBytes> {
         let shared_bytes = |arrays: Arc<Arrays>| match &arrays.memory {
             ArrayStorage::Received(held) => Some(held.shared_bytes()),
-            ArrayStorage::Lent(room) => room.shared_bytes(),
+            ArrayStorage::Lent(loan) => loan.shared_bytes(),
         };
         ALL.values().iter().filter_map(Weak::upgrade).filter_map(shared_bytes).collect()
     }
@@ -70,10 +70,10 @@ impl Arrays {
     }
 
     /// The memory that a publisher has lent for one array, with that array.
-    pub fn room(&self) -> Option<(&Room, &BorrowedArray)> {
+    pub fn loan(&self) -> Option<(&ArrayLoan, &BorrowedArray)> {
         match &self.memory {
             ArrayStorage::Received(_) => None,
-            ArrayStorage::Lent(room) => Some((room, self.borrowed.first()?)),
+            ArrayStorage::Lent(loan) => Some((loan, self.borrowed.first()?)),
         }
     }
 

@@ -6,17 +6,17 @@
 //!
 //! The arrays must be taken out of a message before anything else writes to it, because its sequences and vectors would
 //! free or overwrite shared memory. `crate::message::Target` does that for every message that the plugin fills. Start
-//! with the functions of this file; `room.rs` has the memory that a publisher lends.
+//! with the functions of this file; `loan.rs` has the memory that a publisher lends.
 
 mod arrays;
 mod by_address;
-mod room;
+mod loan;
 
 use std::sync::Arc;
 
 pub use arrays::Arrays;
 use by_address::ByAddress;
-pub use room::{Around, Margins, Room};
+pub use loan::{Around, ArrayLoan, Margins};
 
 /// Arrays of fewer bytes are copied. `shoal.h` documents this limit.
 pub const MIN_ARRAY_BYTES: usize = crate::sys::SHOAL_IN_PLACE_BYTES as usize;

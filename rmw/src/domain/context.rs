@@ -22,13 +22,13 @@ use crate::domain::losses::LossLog;
 use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
-use crate::domain::memory::reclaim::{RoomSearch, SearchState};
+use crate::domain::memory::reclaim::{ReclaimState, Reclaimer};
 use crate::domain::neighbours::{localhost, other_shm, Advertisement};
 use crate::domain::notes;
 use crate::domain::place::{domain_name, domain_of_journals, is_chosen_mount_point, private_prefix, Discovery, Place};
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
-use crate::journal::folder::Home;
+use crate::journal::folder::JournalScope;
 use crate::journal::stored::JournalTopic;
 use crate::values::config::file::Config;
 use crate::values::error::{Error, Result};
@@ -53,7 +53,7 @@ pub struct ContextOptions {
 /// alive, and the context leaves the domain when it is dropped. So no call can reach a slot that has another owner.
 pub struct Context {
     /// The options with which the context has joined the registry.
-    joined: JoinOptions,
+    join_options: JoinOptions,
     is_limited_to_localhost: bool,
     has_had_node: AtomicBool,
     arena: Arc<Mutex<Arena>>,
@@ -71,11 +71,11 @@ pub struct Context {
     end_of_waits: AtomicU64,
     has_awaited_endpoints: AtomicBool,
     closed: Arc<ClosedWriters>,
-    search_state: SearchState,
+    reclaim_state: ReclaimState,
     loss_log: LossLog,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
-    home: Home,
+    journal_scope: JournalScope,
     /// The publishers of this context, for [`end_of_day`](Self::end_of_day).
     publishers: WeakList<dyn ContextPublisher>,
     /// Dropped last, because that removes the files which the other fields map.
@@ -103,11 +103,11 @@ impl Context {
                     .into(),
             ));
         }
-        adaptive_spin::read_switch()?;
+        adaptive_spin::read_environment()?;
         let config = Config::from_environment()?;
         let Place { root, access } = Place::from_environment()?;
         let domain = domain_name(options.domain_id, options.discovery);
-        let home = Home { access, domain: domain_of_journals(options.domain_id, options.discovery) };
+        let journal_scope = JournalScope { access, domain: domain_of_journals(options.domain_id, options.discovery) };
         let join = JoinOptions { root, access, domain, enclave: options.enclave };
         let registry = Registry::join(&join)?;
         // Without a timeline, `shoal` only reports that the time of this context's callbacks is not known.
@@ -139,7 +139,7 @@ impl Context {
             arena,
             reader_revision: Revision::new(registry.context_id()),
             registry,
-            joined: join,
+            join_options: join,
             is_limited_to_localhost: options.discovery == Discovery::Localhost,
             has_had_node: AtomicBool::new(false),
             callbacks,
@@ -148,9 +148,9 @@ impl Context {
             _advertisement: advertisement.flatten(),
             end_of_waits: AtomicU64::new(0),
             has_awaited_endpoints: AtomicBool::new(false),
-            search_state: SearchState::default(),
+            reclaim_state: ReclaimState::default(),
             config,
-            home,
+            journal_scope,
             publishers: WeakList::default(),
         }))
     }
@@ -186,7 +186,7 @@ impl Context {
     }
 
     pub(crate) fn join_options(&self) -> &JoinOptions {
-        &self.joined
+        &self.join_options
     }
 
     /// 64 random bits that tell the contexts of a domain apart. GIDs begin with them.
@@ -218,7 +218,7 @@ impl Context {
         self.has_awaited_endpoints.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn note_awaited_endpoint(&self) {
+    pub(crate) fn record_awaited_endpoint(&self) {
         self.has_awaited_endpoints.store(true, Ordering::Relaxed);
     }
 
@@ -241,12 +241,12 @@ impl Context {
     pub fn end_of_day(&self) -> Result<()> {
         self.check()?;
         let publishers = self.publishers.alive();
-        let said = publishers.iter().map(|publisher| publisher.end_of_day());
+        let results = publishers.iter().map(|publisher| publisher.end_of_day());
         // End the day of every publisher, even if one of them has been finished meanwhile.
-        said.filter(|said| !matches!(said, Err(Error::Finished))).fold(Ok(()), Result::and)
+        results.filter(|result| !matches!(result, Err(Error::Finished))).fold(Ok(()), Result::and)
     }
 
-    pub(crate) fn note_publisher(&self, publisher: Weak<dyn ContextPublisher>) {
+    pub(crate) fn add_publisher(&self, publisher: Weak<dyn ContextPublisher>) {
         self.publishers.add(publisher);
     }
 
@@ -363,8 +363,8 @@ impl Context {
     }
 
     /// Begins the search for `size` bytes, for a call that may find the file system full.
-    pub(crate) fn room_for(&self, size: u64) -> RoomSearch<'_> {
-        RoomSearch::new(&self.registry, &self.peers, &self.closed, &self.joined, &self.search_state, size)
+    pub(crate) fn reclaimer_for(&self, size: u64) -> Reclaimer<'_> {
+        Reclaimer::new(&self.registry, &self.peers, &self.closed, &self.join_options, &self.reclaim_state, size)
     }
 
     /// Frees what no reader needs: the memory of ended processes and endpoints, and the large blocks of all contexts
@@ -372,7 +372,7 @@ impl Context {
     pub fn free_unneeded_memory(&self, unused_for: Duration) {
         if self.is_usable() {
             let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
-            self.room_for(0).free_unneeded(unused_for);
+            self.reclaimer_for(0).free_unneeded(unused_for);
         }
     }
 
@@ -390,8 +390,8 @@ impl Context {
     pub(crate) fn claim(&self, registration: &Registration<'_>) -> std::result::Result<SlotId, ClaimError> {
         let mut claimed = self.registry.slots().claim(registration);
         if let Err(ClaimError::NoSpace { needed, .. }) = claimed {
-            let mut search = self.room_for(needed as u64);
-            while matches!(claimed, Err(ClaimError::NoSpace { .. })) && search.make_room() {
+            let mut reclaimer = self.reclaimer_for(needed as u64);
+            while matches!(claimed, Err(ClaimError::NoSpace { .. })) && reclaimer.make_room() {
                 claimed = self.registry.slots().claim(registration);
             }
         }
@@ -418,11 +418,11 @@ impl Context {
     /// The topics that have files in the journal folders of `SHOAL_CONFIG`, in this domain. A topic is listed once for
     /// each of its journals. Folders and files that cannot be read are left out.
     pub fn journaled_topics(&self) -> Vec<JournalTopic> {
-        JournalTopic::all(&self.config, &self.home)
+        JournalTopic::all(&self.config, &self.journal_scope)
     }
 
-    pub(crate) fn home(&self) -> &Home {
-        &self.home
+    pub(crate) fn journal_scope(&self) -> &JournalScope {
+        &self.journal_scope
     }
 
     pub(crate) fn callbacks(&self) -> &Arc<dyn Callbacks> {
@@ -439,7 +439,7 @@ impl Context {
     /// The revision of the [caches](crate::WaitCache) of waits. It grows when a reader needs more than marks, at the
     /// shutdown, and when a context leaves whose memory the readers have to unmap.
     #[inline]
-    pub(crate) fn note_revision(&self) -> u64 {
+    pub(crate) fn cache_revision(&self) -> u64 {
         self.reader_revision.get().wrapping_add(self.registry.graph().departures())
     }
 
@@ -461,8 +461,8 @@ impl Context {
     }
 
     /// Tells later lock-step runs which threads are older than the context's nodes.
-    pub(crate) fn note_node(&self, name: &str) {
-        self.gate.note_node();
+    pub(crate) fn on_node_created(&self, name: &str) {
+        self.gate.on_node_created();
         if self.is_limited_to_localhost && !self.has_had_node.swap(true, Ordering::Relaxed) {
             localhost::warn_of_bridge(&self.registry, name);
         }
@@ -475,24 +475,24 @@ impl Context {
     /// Tells a lock-step run that this thread takes from an endpoint. Call this before each take, without holding the
     /// endpoint's lock.
     #[inline]
-    pub(crate) fn note_take(&self, slot: SlotId) {
+    pub(crate) fn on_take(&self, slot: SlotId) {
         if let Some(gate) = self.gate() {
-            self.note_take_at(gate, slot);
+            self.on_take_in_lock_step(gate, slot);
         }
     }
 
     #[cold]
-    fn note_take_at(&self, gate: &Gate, slot: SlotId) {
+    fn on_take_in_lock_step(&self, gate: &Gate, slot: SlotId) {
         if self.is_usable() {
-            gate.note_take(&self.registry, slot);
+            gate.on_take(&self.registry, slot);
         }
     }
 
     /// Tells a lock-step run that this thread may soon wait for a response. Call this before sending a request.
     #[inline]
-    pub(crate) fn note_request(&self, client: SlotId) {
+    pub(crate) fn on_request(&self, client: SlotId) {
         if let Some(gate) = self.gate().filter(|_| !self.registry.is_forked()) {
-            gate.note_request(&self.registry, client);
+            gate.on_request(&self.registry, client);
         }
     }
 

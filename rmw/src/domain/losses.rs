@@ -1,7 +1,7 @@
 //! The one place at which an endpoint counts the messages that it has lost against its QoS, and logs why. Most programs
 //! do not handle the lost event, and services and clients have none.
 //!
-//! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`],
+//! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per [`LOG_PERIOD_NS`],
 //! and when the endpoint is destroyed.
 
 use std::path::Path;
@@ -21,10 +21,10 @@ use crate::values::lists::WeakList;
 pub(crate) use shoal_registry::LossCause;
 
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
-const PAUSE: u64 = 60_000_000_000;
+const LOG_PERIOD_NS: u64 = 60_000_000_000;
 
 /// How long a thread that has handed a line to another thread waits before it does so again, in nanoseconds.
-const RETRY: u64 = 1_000_000_000;
+const RETRY_PERIOD_NS: u64 = 1_000_000_000;
 
 const NEVER: u64 = u64::MAX;
 
@@ -86,13 +86,13 @@ impl Losses {
 
     /// Makes a line due for a total that does not count as this endpoint's loss.
     #[cold]
-    pub(crate) fn mention(&self, total: u64, cause: LossCause) {
+    pub(crate) fn log_total(&self, total: u64, cause: LossCause) {
         self.raise(&mut self.tally.lock(), cause, total);
     }
 
     /// Keeps the reason for the line about a message that the caller counts as [`LossCause::Undecodable`].
     #[cold]
-    pub(crate) fn explain(&self, reason: &DecodeError) {
+    pub(crate) fn set_decode_error(&self, reason: &DecodeError) {
         let known = &mut self.tally.lock().reason;
         if known.is_empty() {
             *known = match reason {
@@ -115,7 +115,7 @@ impl Losses {
     pub(crate) fn log_drops(self: &Arc<Self>, registry: &Registry, log: &LossLog) {
         let drops = registry.graph().record(self.slot).map_or(0, |record| record.drops());
         if drops > 0 {
-            self.mention(drops, LossCause::Dropped);
+            self.log_total(drops, LossCause::Dropped);
             self.log(log);
         }
     }
@@ -140,7 +140,7 @@ impl Losses {
     #[cold]
     fn log_slow(self: &Arc<Self>, log: &LossLog) {
         if is_real_time() {
-            log.send(Due::Losses(Arc::downgrade(self)));
+            log.send(LogRequest::Losses(Arc::downgrade(self)));
         } else {
             self.write();
         }
@@ -150,7 +150,7 @@ impl Losses {
     #[inline]
     pub(crate) fn log_later(self: &Arc<Self>, log: &LossLog) {
         if self.claim_due_line() {
-            log.send(Due::Losses(Arc::downgrade(self)));
+            log.send(LogRequest::Losses(Arc::downgrade(self)));
         }
     }
 
@@ -164,13 +164,14 @@ impl Losses {
     #[cold]
     fn claim(&self, due_at: u64) -> bool {
         let now = mono_ns();
-        due_at <= now && self.due_at.compare_exchange(due_at, now + RETRY, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+        due_at <= now
+            && self.due_at.compare_exchange(due_at, now + RETRY_PERIOD_NS, Ordering::Relaxed, Ordering::Relaxed).is_ok()
     }
 
     fn write(&self) {
         let mut tally = self.tally.lock();
         self.due_at.store(NEVER, Ordering::Relaxed);
-        tally.pause_end = mono_ns().saturating_add(PAUSE);
+        tally.pause_end = mono_ns().saturating_add(LOG_PERIOD_NS);
         let copy = tally.clone();
         tally.logged = tally.totals;
         // A real-time thread may be waiting for the lock.
@@ -196,7 +197,7 @@ impl Drop for Losses {
 }
 
 /// The advice to enlarge the file system of a domain.
-pub(crate) fn make_larger(dir: &DomainDir) -> String {
+pub(crate) fn advice_to_enlarge(dir: &DomainDir) -> String {
     match dir.path().ancestors().nth(2) {
         Some(root) if root != Path::new("/dev/shm") => format!("make the file system of {} larger", root.display()),
         _ => "make /dev/shm larger (docker run --shm-size)".into(),
@@ -206,7 +207,7 @@ pub(crate) fn make_larger(dir: &DomainDir) -> String {
 /// What happened to the messages of an endpoint, and what to do.
 fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
     let total = tally.totals[cause as usize];
-    let larger = make_larger(&endpoint.dir);
+    let larger = advice_to_enlarge(&endpoint.dir);
     let name = &endpoint.name;
     let (role, what, result) = match endpoint.kind {
         Kind::Service => ("the server", "request", ", so their clients get no response"),
@@ -279,25 +280,25 @@ pub(crate) struct LossLog {
     endpoints: WeakList<Losses>,
 }
 
-enum Due {
+enum LogRequest {
     /// An endpoint that ends first writes its line itself.
     Losses(Weak<Losses>),
     Line(String),
 }
 
 struct LogThread {
-    queue: SyncSender<Due>,
+    queue: SyncSender<LogRequest>,
     /// The thread drops the sender when it ends.
     end: Mutex<Receiver<()>>,
 }
 
 impl LossLog {
     /// How many endpoints can wait for the thread. The line of a further one stays due.
-    const QUEUE: usize = 64;
+    const QUEUE_LEN: usize = 64;
     /// A process that locks its memory pays for the whole stack. The logger needs most of this.
     const STACK_BYTES: usize = 256 << 10;
     /// How long the end of a context waits for the thread. The caller may hold the lock of the logger.
-    const LAST_LINE: Duration = Duration::from_secs(1);
+    const FINISH_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Writes the lines that wait for the thread or for the end of a pause.
     pub(crate) fn flush(&self) {
@@ -310,18 +311,18 @@ impl LossLog {
 
     /// Logs a warning for a thread that holds the lock of an endpoint.
     pub(crate) fn warn_later(&self, line: String) {
-        self.send(Due::Line(line));
+        self.send(LogRequest::Line(line));
     }
 
     #[cold]
-    fn send(&self, due: Due) {
+    fn send(&self, due: LogRequest) {
         if let Some(thread) = self.thread.get_or_init(Self::start_thread) {
             let _ = thread.queue.try_send(due);
         }
     }
 
     fn start_thread() -> Option<LogThread> {
-        let (queue, receiver) = sync_channel(Self::QUEUE);
+        let (queue, receiver) = sync_channel(Self::QUEUE_LEN);
         let (running, end) = channel();
         let builder = std::thread::Builder::new().name("shoal-log".into()).stack_size(Self::STACK_BYTES);
         let started = background::spawn(builder, move || {
@@ -329,12 +330,12 @@ impl LossLog {
             background::drop_real_time_priority();
             for due in receiver {
                 match due {
-                    Due::Losses(losses) => {
+                    LogRequest::Losses(losses) => {
                         if let Some(losses) = losses.upgrade() {
                             losses.write();
                         }
                     }
-                    Due::Line(line) => log::warn!("{line}"),
+                    LogRequest::Line(line) => log::warn!("{line}"),
                 }
             }
         });
@@ -345,7 +346,7 @@ impl LossLog {
     pub(crate) fn finish(&mut self) {
         if let Some(LogThread { queue, end }) = self.thread.take().flatten() {
             drop(queue);
-            let _ = end.lock().recv_timeout(Self::LAST_LINE);
+            let _ = end.lock().recv_timeout(Self::FINISH_TIMEOUT);
         }
     }
 }

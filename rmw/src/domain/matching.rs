@@ -30,17 +30,17 @@ pub fn ignores_own_context(subscription: &Detail) -> bool {
 pub(crate) const FLAG_FORWARDED: u64 = 4;
 
 /// The position of a remote node's identity in its registration flags, in bits.
-const IDENTITY: u32 = 2;
+const IDENTITY_SHIFT: u32 = 2;
 
 /// The registration flags of a remote node.
 pub(crate) fn remote_flags(identity: u64) -> u64 {
-    identity << IDENTITY | FLAG_REMOTE
+    identity << IDENTITY_SHIFT | FLAG_REMOTE
 }
 
 /// For a proxy of an entity on another computer: the identity that was passed when its [node](crate::Node::new_remote)
 /// was created. `None` for every other entity.
 pub fn remote_identity(entity: &Detail) -> Option<u64> {
-    (entity.flags & FLAG_REMOTE != 0).then_some(entity.flags >> IDENTITY)
+    (entity.flags & FLAG_REMOTE != 0).then_some(entity.flags >> IDENTITY_SHIFT)
 }
 
 /// Whether an endpoint of this context and a peer are both proxies for endpoints on other computers. The originals
@@ -157,10 +157,15 @@ impl std::fmt::Display for TypeUser<'_> {
     }
 }
 
-/// Which fields differ between the types of two endpoints. `at_hand` is another definition of the type, such as the
+/// Which fields differ between the types of two endpoints. `other_definition` is another definition of the type, such as the
 /// installed one. `None` if the definitions are not known.
-pub fn changed_fields(dir: &DomainDir, users: [TypeUser<'_>; 2], at_hand: Option<TypeModel>) -> Option<String> {
-    let known: Vec<TypeModel> = users.iter().filter_map(|user| noted(dir, user.detail)).chain(at_hand).collect();
+pub fn changed_fields(
+    dir: &DomainDir,
+    users: [TypeUser<'_>; 2],
+    other_definition: Option<TypeModel>,
+) -> Option<String> {
+    let known: Vec<TypeModel> =
+        users.iter().filter_map(|user| definition_in_note(dir, user.detail)).chain(other_definition).collect();
     let version = |user: TypeUser<'_>| {
         let hash = &user.detail.type_hash;
         let exact = known.iter().find(|model| model.hash() == *hash).cloned();
@@ -186,17 +191,17 @@ fn note_name(endpoint: &Detail) -> String {
 }
 
 /// The definition in the note of an endpoint's context.
-fn noted(dir: &DomainDir, endpoint: &Detail) -> Option<TypeModel> {
+fn definition_in_note(dir: &DomainDir, endpoint: &Detail) -> Option<TypeModel> {
     let text = String::from_utf8(read_note(dir, endpoint.ctx_id, &note_name(endpoint))?).ok()?;
     TypeModel::from_lines(&endpoint.type_name, &text)
 }
 
 /// Writes the note for an endpoint of this process, and returns the definition.
-fn show_own(dir: &DomainDir, own: &Detail) -> Option<TypeModel> {
+fn write_own_note(dir: &DomainDir, own: &Detail) -> Option<TypeModel> {
     let find_type = (*FIND_TYPE.lock())?;
     let model = find_type(&own.type_name, &own.type_hash)?;
     let _writing = FIND_TYPE.lock();
-    if noted(dir, own).is_none() {
+    if definition_in_note(dir, own).is_none() {
         // Without the note, peers only cannot name the field.
         let _ = dir.replace(&file(own.ctx_id, &note_name(own)), model.to_lines().as_bytes());
     }
@@ -212,7 +217,7 @@ fn explain(registry: &Registry, own: &Detail, peer: &Detail) -> String {
         detail: ends[index],
         distribution: distributions[index].as_deref(),
     });
-    let fields = changed_fields(registry.dir(), users, show_own(registry.dir(), own));
+    let fields = changed_fields(registry.dir(), users, write_own_note(registry.dir(), own));
     let hashes = || format!("the type hashes are {} and {}", ends[0].type_hash, ends[1].type_hash);
     format!(
         "{} and {} were built with different definitions of {}: {}; {}",

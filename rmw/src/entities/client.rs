@@ -7,12 +7,12 @@ use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId, SlotState};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicBool, Ordering};
 
+use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
-use crate::domain::callbacks::on_send::CallsBack;
-use crate::domain::callbacks::user_callback::Watch;
+use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::Context;
 use crate::domain::matching::{requested_is_met, warn_of_mismatch, Channel};
-use crate::entities::endpoint::{enter, unread_per_peer, Entry};
+use crate::entities::endpoint::{register, unread_per_peer, EndpointSpec};
 use crate::entities::node::Node;
 use crate::reading::response_reader::{Inbox, ResponseReader};
 use crate::values::error::Result;
@@ -23,7 +23,7 @@ use crate::writing::readers::WriterInfo;
 /// Sends the requests of one service, and takes the responses to them.
 pub struct Client {
     // This field is dropped first: no callback may read the registry slot after the data writer has released it.
-    on_new: Watch,
+    on_new: CallbackHandle,
     data_writer: DataWriter,
     inbox: Arc<Inbox>,
     gid: Gid,
@@ -39,15 +39,18 @@ impl Client {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(node: &Arc<Node>, service: &str, ty: TypeInfo, qos: Qos) -> Result<Arc<Self>> {
-        let entered = enter(node, Entry { kind: Kind::Client, name: service, ty: &ty, qos: &qos, flags: 0 })?;
+        let registered =
+            register(node, EndpointSpec { kind: Kind::Client, name: service, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
-        context.registry().slots().publish(entered.slot);
-        let gid = gid(context.registry().context_id(), Kind::Client, entered.endpoint);
-        let info = WriterInfo { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Service };
-        let reader = ResponseReader::new(context, entered.slot, entered.channel, gid, unread_per_peer(&qos));
+        context.registry().slots().publish(registered.slot);
+        let gid = gid(context.registry().context_id(), Kind::Client, registered.endpoint);
+        let info = WriterInfo { slot: registered.slot, channel: registered.channel, qos, readers: Kind::Service };
+        let reader = ResponseReader::new(context, registered.slot, registered.channel, gid, unread_per_peer(&qos));
         let inbox = Arc::new(Inbox::new(context.clone(), reader));
-        let (on_new, data_writer) =
-            (Watch::new(context, entered.slot, CallbackKind::Messages), DataWriter::new(context, info, None));
+        let (on_new, data_writer) = (
+            CallbackHandle::new(context, registered.slot, CallbackKind::Messages),
+            DataWriter::new(context, info, None),
+        );
         let client = Self { on_new, data_writer, inbox, gid, has_warned: AtomicBool::new(false), _node: node.clone() };
         client.warn_once_of_mismatch();
         Ok(Arc::new(client))
@@ -67,8 +70,8 @@ impl Client {
     /// # Errors
     /// The request cannot be serialized, or there is no shared memory for it; nothing was sent then.
     pub fn send(&self, message: &dyn Outgoing) -> Result<i64> {
-        let _calls = CallsBack(self.data_writer.context());
-        self.context().note_request(self.slot());
+        let _calls = CallbackGuard(self.data_writer.context());
+        self.context().on_request(self.slot());
         let sequence = self.data_writer.send(message)?;
         self.inbox.losses.log_drops(self.registry(), self.context().loss_log());
         Ok(i64::try_from(sequence).unwrap_or(i64::MAX))
@@ -81,7 +84,7 @@ impl Client {
     /// that `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         self.context().check()?;
-        self.context().note_take(self.slot());
+        self.context().on_take(self.slot());
         let taken = self.inbox.reader.lock().take(self.context(), sink);
         self.inbox.losses.log(self.context().loss_log());
         taken

@@ -27,7 +27,7 @@ pub(crate) fn unread_per_peer(qos: &Qos) -> u32 {
 }
 
 /// The description of an endpoint that is about to enter the graph.
-pub(crate) struct Entry<'a> {
+pub(crate) struct EndpointSpec<'a> {
     pub(crate) kind: Kind,
     pub(crate) name: &'a str,
     pub(crate) ty: &'a TypeInfo,
@@ -36,23 +36,23 @@ pub(crate) struct Entry<'a> {
 }
 
 /// An endpoint that is in the registry, but not yet in the graph.
-pub(crate) struct Entered {
+pub(crate) struct Registered {
     pub(crate) slot: SlotId,
     pub(crate) channel: Channel,
     pub(crate) endpoint: u32,
 }
 
 /// Claims a registry slot. The caller makes the slot visible in the graph when the endpoint is ready.
-pub(crate) fn enter(node: &Arc<Node>, entry: Entry<'_>) -> Result<Entered> {
-    enter_as(node, node.context().next_endpoint(), entry)
+pub(crate) fn register(node: &Arc<Node>, entry: EndpointSpec<'_>) -> Result<Registered> {
+    register_as(node, node.context().next_endpoint(), entry)
 }
 
-/// Works like [`enter`], for an endpoint that has its number already.
-pub(crate) fn enter_as(node: &Arc<Node>, endpoint: u32, entry: Entry<'_>) -> Result<Entered> {
+/// Works like [`register`], for an endpoint that has its number already.
+pub(crate) fn register_as(node: &Arc<Node>, endpoint: u32, entry: EndpointSpec<'_>) -> Result<Registered> {
     let context = node.context();
     context.check()?;
     context.collect_drained();
-    let Entry { kind, name, ty, qos, flags } = entry;
+    let EndpointSpec { kind, name, ty, qos, flags } = entry;
     if name.is_empty() || name.len() > TOPIC_NAME_MAX {
         return Err(Error::InvalidArgument(format!(
             "the name '{name}' has {} bytes; topic and service names must have 1 to {TOPIC_NAME_MAX}",
@@ -73,5 +73,5 @@ pub(crate) fn enter_as(node: &Arc<Node>, endpoint: u32, entry: Entry<'_>) -> Res
         .claim(&registration)
         .map_err(|source| Error::claim(format!("{kind:?} '{name}'").to_lowercase(), source))?;
     let channel = Channel { topic: TopicHash::of(name), match_key: match_key(name, &ty.name, &ty.hash) };
-    Ok(Entered { slot, channel, endpoint })
+    Ok(Registered { slot, channel, endpoint })
 }

@@ -22,8 +22,8 @@ enum GuardKind {
     User(UserContext),
     /// Ready while there are changes of the graph that were not reported.
     Graph(GraphChanges),
-    /// Ready while a publisher's stream has credit or is over. The function `is_there` returns whether that is so.
-    Credit { registry: Arc<Registry>, is_there: Box<dyn Fn() -> bool + Send + Sync> },
+    /// Ready while a publisher's stream has credit or is over. The function `has_credit` returns whether that is so.
+    Credit { registry: Arc<Registry>, has_credit: Box<dyn Fn() -> bool + Send + Sync> },
 }
 
 /// The context whose waiting threads a user's condition wakes.
@@ -42,8 +42,8 @@ impl GuardCondition {
     /// A condition that reuses the trigger of a destroyed condition.
     pub fn with_trigger(context: &Arc<Context>, trigger: Arc<Trigger>) -> Arc<Self> {
         let id = AtomicU64::new(context.registry().context_id());
-        let home = UserContext { context: ForkSafe::new(Arc::downgrade(context)), id };
-        Self::of_kind(GuardKind::User(home), context, trigger)
+        let user = UserContext { context: ForkSafe::new(Arc::downgrade(context)), id };
+        Self::of_kind(GuardKind::User(user), context, trigger)
     }
 
     /// A condition that every change of the graph sets, from now on.
@@ -52,8 +52,8 @@ impl GuardCondition {
     }
 
     /// A condition that is set as long as a publisher's stream has credit or is over.
-    pub(crate) fn credit(context: &Arc<Context>, is_there: impl Fn() -> bool + Send + Sync + 'static) -> Arc<Self> {
-        let kind = GuardKind::Credit { registry: context.registry().clone(), is_there: Box::new(is_there) };
+    pub(crate) fn credit(context: &Arc<Context>, has_credit: impl Fn() -> bool + Send + Sync + 'static) -> Arc<Self> {
+        let kind = GuardKind::Credit { registry: context.registry().clone(), has_credit: Box::new(has_credit) };
         Self::of_kind(kind, context, Arc::default())
     }
 
@@ -84,7 +84,7 @@ impl GuardCondition {
         matches!(self.kind, GuardKind::Graph(_))
     }
 
-    /// The registry of the condition's context. `None` for a user's condition: see [`home_beside`](Self::home_beside).
+    /// The registry of the condition's context. `None` for a user's condition: see [`other_context`](Self::other_context).
     pub(crate) fn registry(&self) -> Option<&Arc<Registry>> {
         match &self.kind {
             GuardKind::User(_) => None,
@@ -96,53 +96,53 @@ impl GuardCondition {
     /// The context of a user's condition. `None` if that context has ended, and for the other kinds of conditions.
     pub fn context(&self) -> Option<Arc<Context>> {
         match &self.kind {
-            GuardKind::User(home) => home.context.lock().upgrade(),
+            GuardKind::User(user) => user.context.lock().upgrade(),
             GuardKind::Graph(_) | GuardKind::Credit { .. } => None,
         }
     }
 
     /// Whether only the user sets the condition, and wakes the threads of this context with it.
     #[inline]
-    pub(crate) fn is_users_in(&self, context: &Context) -> bool {
-        matches!(&self.kind, GuardKind::User(home) if home.id.load(Ordering::Relaxed) == context.id())
+    pub(crate) fn is_user_condition_of(&self, context: &Context) -> bool {
+        matches!(&self.kind, GuardKind::User(user) if user.id.load(Ordering::Relaxed) == context.id())
     }
 
     /// Returns the context of a user's condition if that is not `waiting`, the context of the waiting thread. If the
     /// condition's context has ended, the condition belongs to `waiting` from now on, and the result is `None`. Call
     /// this before the thread prepares to sleep.
     #[inline]
-    pub(crate) fn home_beside(&self, waiting: &Arc<Context>) -> Option<Arc<Context>> {
-        let GuardKind::User(home) = &self.kind else { return None };
+    pub(crate) fn other_context(&self, waiting: &Arc<Context>) -> Option<Arc<Context>> {
+        let GuardKind::User(user) = &self.kind else { return None };
         let id = waiting.registry().context_id();
-        if home.id.load(Ordering::Relaxed) == id {
+        if user.id.load(Ordering::Relaxed) == id {
             return None;
         }
-        let mut context = home.context.lock();
+        let mut context = user.context.lock();
         let other = context.upgrade().filter(|other| !other.registry().is_forked());
         if other.is_none() {
             *context = Arc::downgrade(waiting);
             self.trigger.ring_at(waiting.registry().doorbell_index());
-            home.id.store(id, Ordering::Relaxed);
+            user.id.store(id, Ordering::Relaxed);
         }
         other
     }
 
     pub(crate) fn is_set(&self) -> bool {
-        let of_itself = || match &self.kind {
+        let is_ready = || match &self.kind {
             GuardKind::User(_) => false,
             GuardKind::Graph(changes) => changes.has_changes(),
-            GuardKind::Credit { is_there, .. } => is_there(),
+            GuardKind::Credit { has_credit, .. } => has_credit(),
         };
-        self.trigger.is_set() || of_itself()
+        self.trigger.is_set() || is_ready()
     }
 
     /// Reports and clears the condition. If several waits race for it, only one gets true. Credit is not cleared.
     pub(crate) fn consume(&self) -> bool {
-        let of_itself = match &self.kind {
+        let is_ready = match &self.kind {
             GuardKind::User(_) => false,
             GuardKind::Graph(changes) => changes.report(),
-            GuardKind::Credit { is_there, .. } => is_there(),
+            GuardKind::Credit { has_credit, .. } => has_credit(),
         };
-        self.trigger.take() || of_itself
+        self.trigger.take() || is_ready
     }
 }

@@ -31,10 +31,10 @@ impl Node {
     /// A name is over-long, or the registry is full.
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
         let flags = if context.is_limited_to_localhost() { FLAG_LOCALHOST } else { 0 };
-        let mut node = Self::enter(context, name, namespace, flags)?;
+        let mut node = Self::register(context, name, namespace, flags)?;
         // The node's endpoints must not inherit that flag.
         node.flags = 0;
-        context.note_node(&format!("{}/{name}", namespace.trim_end_matches('/')));
+        context.on_node_created(&format!("{}/{name}", namespace.trim_end_matches('/')));
         Ok(Arc::new(node))
     }
 
@@ -50,7 +50,7 @@ impl Node {
         namespace: &str,
         active_topics: BTreeSet<String>,
     ) -> Result<Arc<Self>> {
-        let mut node = Self::enter(context, name, namespace, FLAG_PASSIVE)?;
+        let mut node = Self::register(context, name, namespace, FLAG_PASSIVE)?;
         node.flags = 0;
         node.active_topics = Some(active_topics);
         Ok(Arc::new(node))
@@ -63,7 +63,7 @@ impl Node {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn new_remote(context: &Arc<Context>, name: &str, namespace: &str, identity: u64) -> Result<Arc<Self>> {
-        Self::enter(context, name, namespace, remote_flags(identity)).map(Arc::new)
+        Self::register(context, name, namespace, remote_flags(identity)).map(Arc::new)
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that other bridges pass on like a local one.
@@ -72,10 +72,10 @@ impl Node {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn new_forwarded(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        Self::enter(context, name, namespace, FLAG_FORWARDED).map(Arc::new)
+        Self::register(context, name, namespace, FLAG_FORWARDED).map(Arc::new)
     }
 
-    fn enter(context: &Arc<Context>, name: &str, namespace: &str, flags: u64) -> Result<Self> {
+    fn register(context: &Arc<Context>, name: &str, namespace: &str, flags: u64) -> Result<Self> {
         context.check()?;
         for (what, text) in [("node name", name), ("namespace", namespace)] {
             if text.is_empty() || text.len() > NODE_NAME_MAX {

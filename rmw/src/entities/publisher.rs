@@ -7,16 +7,16 @@ use std::sync::Arc;
 use shoal_message::KeyFields;
 use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos, Reliability};
 
-use crate::domain::callbacks::on_send::CallsBack;
+use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::ContextPublisher;
-use crate::entities::endpoint::{enter, Entry};
+use crate::entities::endpoint::{register, EndpointSpec};
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, EventCallbacks, Events};
 use crate::entities::node::Node;
 use crate::values::error::Result;
 use crate::values::messages::{Loanable, Outgoing, SharedBytes, Stamp, TypeInfo};
 use crate::writing::data_writer::DataWriter;
-use crate::writing::lent::Lent;
+use crate::writing::loan::LoanedBuffer;
 use crate::writing::readers::WriterInfo;
 
 /// Sends the samples of one topic.
@@ -47,19 +47,20 @@ impl Publisher {
         }
         // A bridge does not fetch best-effort messages for a reliable subscription.
         qos.is_lenient = qos.reliability == Reliability::BestEffort && !node.is_proxy();
-        let entered = enter(node, Entry { kind: Kind::Publisher, name: topic, ty: &ty, qos: &qos, flags: 0 })?;
+        let registered =
+            register(node, EndpointSpec { kind: Kind::Publisher, name: topic, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
-        let info = WriterInfo { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Subscription };
-        let gid = gid(context.registry().context_id(), Kind::Publisher, entered.endpoint);
+        let info = WriterInfo { slot: registered.slot, channel: registered.channel, qos, readers: Kind::Subscription };
+        let gid = gid(context.registry().context_id(), Kind::Publisher, registered.endpoint);
         let data_writer = DataWriter::new(context, info, ty.fixed_size);
         journal.map_or(Ok(()), |options| data_writer.begin_journal(&options))?;
-        context.registry().slots().publish(entered.slot);
+        context.registry().slots().publish(registered.slot);
         data_writer.expect_followers(topic);
         let events = Events::of_publisher(topic, &data_writer);
         let (loanable, on_events) = (Loanable::of(&ty), EventCallbacks::default());
         let publisher = Arc::new(Self { on_events, data_writer, gid, events, loanable, _node: node.clone() });
         let for_context: Arc<dyn ContextPublisher> = publisher.clone();
-        context.note_publisher(Arc::downgrade(&for_context));
+        context.add_publisher(Arc::downgrade(&for_context));
         Ok(publisher)
     }
 
@@ -76,7 +77,7 @@ impl Publisher {
     /// # Errors
     /// The message cannot be serialized, or there is no shared memory for it; nothing was sent then.
     pub fn publish(&self, message: &dyn Outgoing) -> Result<u64> {
-        self.sent(|| self.data_writer.send(message))
+        self.send_with(|| self.data_writer.send(message))
     }
 
     /// Lends memory for one message. The user writes the message there, and then passes the memory to
@@ -86,7 +87,7 @@ impl Publisher {
     /// # Errors
     /// The type cannot be loaned, or there is no shared memory.
     pub fn borrow_loan(&self) -> Result<NonNull<u8>> {
-        self.data_writer.borrow_loan(self.loanable.size()?).map(Lent::at)
+        self.data_writer.borrow_loan(self.loanable.size()?).map(LoanedBuffer::at)
     }
 
     /// Works like [`publish`](Self::publish), but sends a message on loan, zero-copy.
@@ -105,44 +106,44 @@ impl Publisher {
     /// As [`publish_loan`](Self::publish_loan).
     pub fn publish_loan_stamped(&self, at: *const u8, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let size = self.loanable.size()?;
-        self.sent(|| self.data_writer.send_loan(at, size, stamped))
+        self.send_with(|| self.data_writer.send_loan(at, size, stamped))
     }
 
     /// Lends memory for a serialized message of at most `size` bytes. The user writes the message there, and then
-    /// passes the memory to [`publish_room`](Self::publish_room) or [`return_room`](Self::return_room). The memory
+    /// passes the memory to [`publish_buffer`](Self::publish_buffer) or [`return_buffer`](Self::return_buffer). The memory
     /// starts on a cache line, and is not cleared.
     ///
     /// # Errors
     /// There is no shared memory, or the context was shut down.
-    pub fn lend_room(&self, size: usize) -> Result<Lent> {
+    pub fn borrow_buffer(&self, size: usize) -> Result<LoanedBuffer> {
         self.data_writer.borrow_loan(size)
     }
 
     /// Works like [`publish`](Self::publish), for a message that the user has serialized into the bytes `body` of
-    /// memory from [`lend_room`](Self::lend_room). Calls `stamped` just before readers can find the message, like
+    /// memory from [`borrow_buffer`](Self::borrow_buffer). Calls `stamped` just before readers can find the message, like
     /// [`Outgoing::stamped`].
     ///
     /// # Errors
-    /// As [`publish`](Self::publish). The user still has the memory if [`has_room`](Self::has_room) returns true.
-    pub fn publish_room(&self, room: Lent, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        self.sent(|| self.data_writer.send_part(room, body, stamped))
+    /// As [`publish`](Self::publish). The user still has the memory if [`is_on_loan`](Self::is_on_loan) returns true.
+    pub fn publish_buffer(&self, buffer: LoanedBuffer, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
+        self.send_with(|| self.data_writer.send_part(buffer, body, stamped))
     }
 
-    /// Lets the user go on reading this memory after [`publish_room`](Self::publish_room), until
-    /// [`return_room`](Self::return_room).
+    /// Lets the user go on reading this memory after [`publish_buffer`](Self::publish_buffer), until
+    /// [`return_buffer`](Self::return_buffer).
     ///
     /// # Errors
     /// The memory is not on loan, or this is a forked child.
-    pub fn keep_room(&self, room: Lent) -> Result<()> {
-        self.data_writer.keep_loan(room)
+    pub fn keep_buffer(&self, buffer: LoanedBuffer) -> Result<()> {
+        self.data_writer.keep_loan(buffer)
     }
 
-    /// The memory from [`lend_room`](Self::lend_room), which stays mapped after the loan has ended.
+    /// The memory from [`borrow_buffer`](Self::borrow_buffer), which stays mapped after the loan has ended.
     ///
     /// # Errors
     /// The memory is not on loan.
-    pub fn bytes_of_room(&self, room: Lent) -> Result<SharedBytes> {
-        self.data_writer.bytes_of_loan(room)
+    pub fn bytes_of_buffer(&self, buffer: LoanedBuffer) -> Result<SharedBytes> {
+        self.data_writer.bytes_of_loan(buffer)
     }
 
     /// Reports to tools that inspect the domain whether this publisher sends its arrays zero-copy or copies them.
@@ -155,14 +156,14 @@ impl Publisher {
         self.data_writer.hot().qos().array_use()
     }
 
-    /// Whether this loan of memory from [`lend_room`](Self::lend_room) has not ended yet.
-    pub fn has_room(&self, room: Lent) -> bool {
-        self.data_writer.is_on_loan(room)
+    /// Whether this loan of memory from [`borrow_buffer`](Self::borrow_buffer) has not ended yet.
+    pub fn is_on_loan(&self, buffer: LoanedBuffer) -> bool {
+        self.data_writer.is_on_loan(buffer)
     }
 
     /// Takes the memory back, if the user still has it. This also works after the context was shut down.
-    pub fn return_room(&self, room: Lent) {
-        self.data_writer.return_loan(room);
+    pub fn return_buffer(&self, buffer: LoanedBuffer) {
+        self.data_writer.return_loan(buffer);
     }
 
     /// Whether the publisher must not be destroyed now, because the user has messages on loan, or another thread is in
@@ -182,15 +183,15 @@ impl Publisher {
 
     /// Calls `send`. Sending also asserts the publisher's liveliness, and starts a new deadline period.
     #[inline(always)]
-    pub(super) fn sent(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
+    pub(super) fn send_with(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
         let context = self.data_writer.context();
         context.registry().file_check().check_alert();
-        let _calls = CallsBack(context);
+        let _calls = CallbackGuard(context);
         let has_events = self.events.depend_on_sends();
         let revived = has_events && self.assert_before_send();
         let sent = send();
         if has_events {
-            self.note_send(sent.is_ok(), revived);
+            self.after_send(sent.is_ok(), revived);
         }
         sent
     }
@@ -202,7 +203,7 @@ impl Publisher {
     }
 
     #[cold]
-    fn note_send(&self, is_sent: bool, revived: bool) {
+    fn after_send(&self, is_sent: bool, revived: bool) {
         if !self.data_writer.context().is_usable() {
             return;
         }

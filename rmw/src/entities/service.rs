@@ -7,12 +7,12 @@ use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 
+use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
-use crate::domain::callbacks::on_send::CallsBack;
-use crate::domain::callbacks::user_callback::Watch;
+use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::Context;
 use crate::domain::matching::warn_of_mismatch;
-use crate::entities::endpoint::{enter, unread_per_peer, Entry};
+use crate::entities::endpoint::{register, unread_per_peer, EndpointSpec};
 use crate::entities::node::Node;
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
@@ -23,7 +23,7 @@ use crate::writing::responses::Responses;
 
 /// Answers the requests of one service.
 pub struct Service {
-    on_new: Watch,
+    on_new: CallbackHandle,
     data_reader: DataReader,
     responses: Mutex<Responses>,
     // Keeps the node in the graph as long as its service exists.
@@ -51,20 +51,20 @@ impl Service {
     }
 
     fn starting_at(node: &Arc<Node>, name: &str, ty: TypeInfo, qos: Qos, start: Start) -> Result<Arc<Self>> {
-        let entered = enter(node, Entry { kind: Kind::Service, name, ty: &ty, qos: &qos, flags: 0 })?;
+        let registered = register(node, EndpointSpec { kind: Kind::Service, name, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
         let setup = ReaderSetup {
             data_writers: Kind::Client,
             start,
             depth: u32::MAX,
             depth_per_writer: unread_per_peer(&qos),
-            ..ReaderSetup::new(context, entered.slot, entered.channel, qos)
+            ..ReaderSetup::new(context, registered.slot, registered.channel, qos)
         };
         let data_reader = DataReader::join(setup, None, None)?;
-        context.registry().slots().publish(entered.slot);
-        warn_of_mismatch(context.registry(), entered.slot, Kind::Client, entered.channel, &qos);
-        let responses = Mutex::new(Responses::new(context, entered.slot));
-        let on_new = Watch::new(context, entered.slot, CallbackKind::Messages);
+        context.registry().slots().publish(registered.slot);
+        warn_of_mismatch(context.registry(), registered.slot, Kind::Client, registered.channel, &qos);
+        let responses = Mutex::new(Responses::new(context, registered.slot));
+        let on_new = CallbackHandle::new(context, registered.slot, CallbackKind::Messages);
         Ok(Arc::new(Self { on_new, data_reader, responses, _node: node.clone() }))
     }
 
@@ -106,7 +106,7 @@ impl Service {
     /// The response cannot be serialized, or there is no shared memory for it; nothing was sent then.
     pub fn respond(&self, client: Gid, sequence: i64, message: &dyn Outgoing) -> Result<()> {
         let context = self.data_reader.context();
-        let _calls = CallsBack(context);
+        let _calls = CallbackGuard(context);
         context.check_intact()?;
         // The lock is released before the warning is logged, and before `_calls` runs the callbacks.
         let sent = self.responses.lock().send(context, client, sequence, message);

@@ -6,11 +6,11 @@ use shoal_message::filter::SampleFilter;
 use shoal_registry::{gid, ArrayUse, Gid, Kind, Qos, Registry, Reliability, FLAG_PASSIVE};
 use shoal_shm::doorbell::DoorbellId;
 
+use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
-use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
 use crate::domain::matching::FLAG_IGNORE_LOCAL;
-use crate::entities::endpoint::{enter_as, Entry};
+use crate::entities::endpoint::{register_as, EndpointSpec};
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, EventCallbacks, Events};
 use crate::entities::node::Node;
@@ -61,9 +61,9 @@ impl ReservedGid {
 pub struct Subscription {
     // The callbacks are dropped first: none may use the data reader after the reader has released its slot in the
     // registry.
-    on_new: Watch,
-    pub(super) on_stream: Watch,
-    filtering: Watch,
+    on_new: CallbackHandle,
+    pub(super) on_stream: CallbackHandle,
+    filtering: CallbackHandle,
     on_events: EventCallbacks,
     /// The loans are dropped, and so returned, before the data reader leaves the graph.
     loans: SubscriptionLoans,
@@ -128,8 +128,11 @@ impl Subscription {
             qos.reliability = Reliability::BestEffort;
         }
         let ReservedGid { gid, endpoint } = options.reserved.unwrap_or_else(|| ReservedGid::new(node));
-        let entered =
-            enter_as(node, endpoint, Entry { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags })?;
+        let registered = register_as(
+            node,
+            endpoint,
+            EndpointSpec { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags },
+        )?;
         let context = node.context();
         let setup = ReaderSetup {
             start,
@@ -137,21 +140,21 @@ impl Subscription {
             tap,
             hides_losses,
             expects_all: options.expects_all,
-            ..ReaderSetup::new(context, entered.slot, entered.channel, qos)
+            ..ReaderSetup::new(context, registered.slot, registered.channel, qos)
         };
         let limits = bounds.map(|bounds| bounds.limits(setup.depth)).transpose()?;
         let has_filter = options.filter.is_some();
         let data_reader = DataReader::join(setup, options.filter, limits)?;
         if !node.is_passive_for(topic) {
-            context.registry().slots().publish(entered.slot);
+            context.registry().slots().publish(registered.slot);
         }
         if limits.is_some_and(|limits| limits.sheds) {
             data_reader.record_streams();
         }
         let subscription = Arc::new(Self {
-            on_new: Watch::new(context, entered.slot, CallbackKind::Messages),
-            on_stream: Watch::new(context, entered.slot, CallbackKind::StreamState),
-            filtering: Watch::new(context, entered.slot, CallbackKind::StreamState),
+            on_new: CallbackHandle::new(context, registered.slot, CallbackKind::Messages),
+            on_stream: CallbackHandle::new(context, registered.slot, CallbackKind::StreamState),
+            filtering: CallbackHandle::new(context, registered.slot, CallbackKind::StreamState),
             on_events: EventCallbacks::default(),
             loans: SubscriptionLoans::default(),
             loanable: Loanable::of(&ty),
@@ -197,16 +200,16 @@ impl Subscription {
         Ok(self.data_reader.take_decoded(sink)?.map(|taken| self.info(&taken)))
     }
 
-    /// Works like [`take`](Self::take), but zero-copy: the function `holder` may keep a sample of at least `least`
+    /// Works like [`take`](Self::take), but zero-copy: the function `holder` may keep a sample of at least `min_size`
     /// bytes in its publisher's memory for any time. That is possible if the sample has the native byte order and is
     /// stored in a memory block of its own (not inside the ring buffer), and if this context does not hold too many
     /// samples already.
     ///
     /// # Errors
     /// The holder's own error: the sample is used up then.
-    pub fn take_held(&self, least: usize, holder: Holder<'_>) -> Result<Option<MessageInfo>> {
+    pub fn take_held(&self, min_size: usize, holder: Holder<'_>) -> Result<Option<MessageInfo>> {
         self.registry().keep_payloads();
-        Ok(self.data_reader.take_held(Some(least), holder)?.map(|taken| self.info(&taken)))
+        Ok(self.data_reader.take_held(Some(min_size), holder)?.map(|taken| self.info(&taken)))
     }
 
     /// Takes the oldest unread sample as it was sent, and appends it to `out`: the encapsulation header, then the body.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use crate::journal::file::{FileReader, Record};
 use crate::journal::folder::{FileId, Folder};
-use crate::journal::format::{Head, Unusable};
-use crate::journal::moment::Moment;
+use crate::journal::format::{RecordHead, Unusable};
+use crate::journal::timestamp::Timestamp;
 
 /// Finds the messages of a journal by number. Consecutive messages are found without a search.
 pub(crate) struct Cursor {
@@ -42,24 +42,24 @@ impl Cursor {
     }
 
     /// Finds the first message whose number is at least `number`. `None` if the journal has no such message.
-    pub(crate) fn seek(&mut self, number: u64) -> io::Result<Option<Head>> {
+    pub(crate) fn seek(&mut self, number: u64) -> io::Result<Option<RecordHead>> {
         if let Some((_, record)) = self.found.filter(|(asked, record)| (*asked..=record.head.number).contains(&number))
         {
             return Ok(Some(record.head));
         }
-        let goes_on = self.found.take().is_some_and(|(_, record)| record.head.number < number);
-        if !goes_on && !self.open_at(number)? {
+        let continues = self.found.take().is_some_and(|(_, record)| record.head.number < number);
+        if !continues && !self.open_at(number)? {
             return Ok(None);
         }
-        while let Some((place, reader)) = &mut self.open {
+        while let Some((file_id, reader)) = &mut self.open {
             while let Some(record) = reader.next()? {
                 if record.head.number >= number {
                     self.found = Some((number, record));
                     return Ok(Some(record.head));
                 }
             }
-            let after = place.first;
-            if !self.open_first(|place| place.first > after)? {
+            let after = file_id.first;
+            if !self.open_first(|file_id| file_id.first > after)? {
                 break;
             }
         }
@@ -78,15 +78,15 @@ impl Cursor {
     /// When the message that [`seek`](Self::seek) found was sent, as a time that can be compared with CLOCK_MONOTONIC
     /// of the current boot.
     pub(crate) fn sent_at(&self) -> u64 {
-        self.moment().map_or(0, Moment::sent_at)
+        self.timestamp().map_or(0, Timestamp::sent_at)
     }
 
     /// The first message from `number` on that is not too old for the journal's age limit.
     pub(crate) fn first(&mut self, number: u64) -> io::Result<Option<u64>> {
         let mut next = number;
         while let Some(head) = self.seek(next)? {
-            let most = self.open.as_ref().map_or(0, |(_, reader)| reader.header.age);
-            if most == 0 || self.moment().is_none_or(|sent| sent.age() <= most) {
+            let max_age = self.open.as_ref().map_or(0, |(_, reader)| reader.header.age);
+            if max_age == 0 || self.timestamp().is_none_or(|sent| sent.age() <= max_age) {
                 return Ok(Some(head.number));
             }
             next = head.number + 1;
@@ -94,37 +94,37 @@ impl Cursor {
         Ok(None)
     }
 
-    fn moment(&self) -> Option<Moment> {
+    fn timestamp(&self) -> Option<Timestamp> {
         let (_, record) = self.found.as_ref()?;
         let (_, reader) = self.open.as_ref()?;
-        let Head { sent_at, source_timestamp, .. } = record.head;
-        Some(Moment { boot: reader.header.made.boot, mono: sent_at, wall: source_timestamp })
+        let RecordHead { sent_at, source_timestamp, .. } = record.head;
+        Some(Timestamp { boot: reader.header.created.boot, mono: sent_at, wall: source_timestamp })
     }
 
     /// Opens the file that would contain message `number`, or else the next file after it.
     fn open_at(&mut self, number: u64) -> io::Result<bool> {
         let from = self
             .folder
-            .places_of(self.journal)?
+            .file_ids_of(self.journal)?
             .iter()
-            .map(|place| place.first)
+            .map(|file_id| file_id.first)
             .filter(|first| *first <= number)
             .max()
             .unwrap_or(0);
-        self.open_first(|place| place.first >= from)
+        self.open_first(|file_id| file_id.first >= from)
     }
 
     /// Opens the first file that `is_wanted` accepts and that exists and has a usable header.
     fn open_first(&mut self, is_wanted: impl Fn(&FileId) -> bool) -> io::Result<bool> {
         self.open = None;
-        for place in self.folder.places_of(self.journal)?.into_iter().filter(is_wanted) {
-            match self.folder.read(&place) {
+        for file_id in self.folder.file_ids_of(self.journal)?.into_iter().filter(is_wanted) {
+            match self.folder.read(&file_id) {
                 Ok(Ok(reader)) => {
-                    self.open = Some((place, reader));
+                    self.open = Some((file_id, reader));
                     return Ok(true);
                 }
                 Ok(Err(Unusable::Unfinished)) => {}
-                Ok(Err(why)) => log::warn!("{}: skipped, {why}", self.folder.path_of(&place).display()),
+                Ok(Err(why)) => log::warn!("{}: skipped, {why}", self.folder.path_of(&file_id).display()),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }

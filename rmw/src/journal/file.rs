@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-use crate::journal::format::{Head, Header, Unusable, GRID, HEAD, MAX_HEADER_BYTES};
+use crate::journal::format::{Header, RecordHead, Unusable, ALIGNMENT, HEAD_BYTES, MAX_HEADER_BYTES};
 
 /// How many bytes are read at once, unless a record is longer.
 const READ_AHEAD: usize = 64 << 10;
@@ -25,7 +25,7 @@ pub(crate) struct FileReader {
 /// The head of a message, and its offset in its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
-    pub(crate) head: Head,
+    pub(crate) head: RecordHead,
     at: u64,
 }
 
@@ -53,15 +53,15 @@ impl FileReader {
     /// at the next possible offset.
     pub(crate) fn next(&mut self) -> io::Result<Option<Record>> {
         let mut at = self.next;
-        while self.has_length(at + HEAD as u64)? {
+        while self.has_length(at + HEAD_BYTES as u64)? {
             let journal = self.header.journal;
-            let head = self.bytes(at, HEAD)?.and_then(|bytes| Head::parse(bytes, journal, at));
-            let end = head.map_or(u64::MAX, |head| at + HEAD as u64 + u64::from(head.size));
+            let head = self.bytes(at, HEAD_BYTES)?.and_then(|bytes| RecordHead::parse(bytes, journal, at));
+            let end = head.map_or(u64::MAX, |head| at + HEAD_BYTES as u64 + u64::from(head.size));
             if let Some(head) = head.filter(|_| self.has_length(end).unwrap_or(false)) {
                 self.next = head.next(at);
                 return Ok(Some(Record { head, at }));
             }
-            at += GRID;
+            at += ALIGNMENT;
         }
         Ok(None)
     }
@@ -76,7 +76,7 @@ impl FileReader {
     /// The body of a record. `None` if its checksum is wrong.
     pub(crate) fn body(&mut self, record: &Record) -> io::Result<Option<&[u8]>> {
         let checksum = record.head.body_checksum;
-        let body = self.bytes(record.at + HEAD as u64, record.head.size as usize)?;
+        let body = self.bytes(record.at + HEAD_BYTES as u64, record.head.size as usize)?;
         Ok(body.filter(|body| crc32fast::hash(body) == checksum))
     }
 

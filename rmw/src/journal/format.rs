@@ -4,19 +4,19 @@
 use crc32fast::Hasher;
 use shoal_registry::TypeHash;
 
-use crate::journal::moment::Moment;
+use crate::journal::timestamp::Timestamp;
 
 const MAGIC: [u8; 8] = *b"SHOALJNL";
 pub(crate) const VERSION: u32 = 1;
 
 /// The offset of the topic and type names in a header.
-const NAMES: usize = 112;
+const NAMES_OFFSET: usize = 112;
 /// The longest header: two names of 255 bytes, padding, and the checksum.
 pub(crate) const MAX_HEADER_BYTES: usize = 640;
 /// Bytes of a record before its body.
-pub(crate) const HEAD: usize = 40;
+pub(crate) const HEAD_BYTES: usize = 40;
 /// Records start at multiples of this.
-pub(crate) const GRID: u64 = 8;
+pub(crate) const ALIGNMENT: u64 = 8;
 
 /// The header of a journal file, which describes the file and the publisher that started the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) struct Header {
     pub(crate) journal: u64,
     /// The number of the file's first message.
     pub(crate) first: u64,
-    pub(crate) made: Moment,
+    pub(crate) created: Timestamp,
     /// The age limit in nanoseconds: older messages are ignored. 0 means no limit.
     pub(crate) age: u64,
     pub(crate) source: TopicInfo,
@@ -59,16 +59,16 @@ pub(crate) enum Unusable {
 impl Header {
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let TopicInfo { topic, type_name, type_hash, reliable } = &self.source;
-        let length = (NAMES + topic.len() + type_name.len() + 4).next_multiple_of(GRID as usize);
+        let length = (NAMES_OFFSET + topic.len() + type_name.len() + 4).next_multiple_of(ALIGNMENT as usize);
         let mut bytes = Vec::with_capacity(length);
         bytes.extend(MAGIC);
         bytes.extend(VERSION.to_le_bytes());
         bytes.extend((length as u32).to_le_bytes());
         bytes.extend(self.journal.to_le_bytes());
         bytes.extend(self.first.to_le_bytes());
-        bytes.extend(self.made.boot);
-        bytes.extend(self.made.mono.to_le_bytes());
-        bytes.extend(self.made.wall.to_le_bytes());
+        bytes.extend(self.created.boot);
+        bytes.extend(self.created.mono.to_le_bytes());
+        bytes.extend(self.created.wall.to_le_bytes());
         bytes.extend(self.age.to_le_bytes());
         bytes.extend(type_hash.value);
         bytes.extend([type_hash.version, u8::from(*reliable)]);
@@ -93,7 +93,7 @@ impl Header {
             return Err(Unusable::Newer(version));
         }
         let length = length as usize;
-        if !(NAMES..=MAX_HEADER_BYTES).contains(&length) {
+        if !(NAMES_OFFSET..=MAX_HEADER_BYTES).contains(&length) {
             return Err(Unusable::Damaged);
         }
         let header = start.get(..length).ok_or(Unusable::Unfinished)?;
@@ -109,11 +109,11 @@ impl Header {
         Some(Header {
             journal: bytes.u64(16)?,
             first: bytes.u64(24)?,
-            made: Moment { boot: bytes.array(32)?, mono: bytes.u64(48)?, wall: bytes.u64(56)? as i64 },
+            created: Timestamp { boot: bytes.array(32)?, mono: bytes.u64(48)?, wall: bytes.u64(56)? as i64 },
             age: bytes.u64(64)?,
             source: TopicInfo {
-                topic: text(NAMES, lengths.0)?,
-                type_name: text(NAMES + lengths.0, lengths.1)?,
+                topic: text(NAMES_OFFSET, lengths.0)?,
+                type_name: text(NAMES_OFFSET + lengths.0, lengths.1)?,
                 type_hash: TypeHash { version: bytes.array::<1>(104)?[0], value: bytes.array(72)? },
                 reliable: bytes.array::<1>(105)? == [1],
             },
@@ -123,7 +123,7 @@ impl Header {
 
 /// The fixed-size fields before the body of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Head {
+pub(crate) struct RecordHead {
     /// Bytes of the body.
     pub(crate) size: u32,
     pub(crate) encapsulation: [u8; 4],
@@ -134,10 +134,10 @@ pub(crate) struct Head {
     pub(crate) body_checksum: u32,
 }
 
-impl Head {
+impl RecordHead {
     /// Serializes the head. `at` is the offset of the record in its file, and is part of the checksum.
-    pub(crate) fn to_bytes(self, journal: u64, at: u64) -> [u8; HEAD] {
-        let mut bytes = [0; HEAD];
+    pub(crate) fn to_bytes(self, journal: u64, at: u64) -> [u8; HEAD_BYTES] {
+        let mut bytes = [0; HEAD_BYTES];
         bytes[..4].copy_from_slice(&self.size.to_le_bytes());
         bytes[4..8].copy_from_slice(&self.encapsulation);
         bytes[8..16].copy_from_slice(&self.number.to_le_bytes());
@@ -150,9 +150,9 @@ impl Head {
     }
 
     /// Parses a head at the file offset `at`. `None` if no record of this journal begins there.
-    pub(crate) fn parse(bytes: &[u8], journal: u64, at: u64) -> Option<Head> {
-        let bytes = Bytes(bytes.get(..HEAD)?);
-        let head = Head {
+    pub(crate) fn parse(bytes: &[u8], journal: u64, at: u64) -> Option<RecordHead> {
+        let bytes = Bytes(bytes.get(..HEAD_BYTES)?);
+        let head = RecordHead {
             size: bytes.u32(0)?,
             encapsulation: bytes.array(4)?,
             number: bytes.u64(8)?,
@@ -165,7 +165,7 @@ impl Head {
 
     /// Where the next record begins, if this one begins at `at`.
     pub(crate) fn next(self, at: u64) -> u64 {
-        (at + HEAD as u64 + u64::from(self.size)).next_multiple_of(GRID)
+        (at + HEAD_BYTES as u64 + u64::from(self.size)).next_multiple_of(ALIGNMENT)
     }
 }
 

@@ -4,7 +4,7 @@
 //! This layer deals only with files, message numbers and bodies. The data writer appends its samples, and the data
 //! reader reads the messages that are no longer in shared memory.
 //!
-//! Files, in order of dependency: `moment`, `format` (bytes), `file` (reading one file), `folder` (finding the files),
+//! Files, in order of dependency: `timestamp`, `format` (bytes), `file` (reading one file), `folder` (finding the files),
 //! `outdated` (journals of an earlier type), `idle` (journals without a publisher), `writer`, `take_over` (which journal
 //! a publisher continues), `cursor` (reading by number), `stored` (reading by path).
 
@@ -13,9 +13,9 @@ pub(crate) mod cursor;
 mod file;
 pub(crate) mod folder;
 pub(crate) mod format;
-mod moment;
 pub(crate) mod stored;
 mod take_over;
 #[cfg(test)]
 mod tests;
+mod timestamp;
 pub(crate) mod writer;

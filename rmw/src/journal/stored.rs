@@ -6,7 +6,7 @@ use std::io;
 use shoal_registry::{Durability, History, Qos, Reliability};
 
 use crate::journal::file::FileReader;
-use crate::journal::folder::{Folder, Home};
+use crate::journal::folder::{Folder, JournalScope};
 use crate::journal::format::TopicInfo;
 use crate::values::config::file::Config;
 use crate::values::messages::TypeInfo;
@@ -23,13 +23,13 @@ pub struct JournalTopic {
 }
 
 impl JournalTopic {
-    pub(crate) fn all(config: &Config, home: &Home) -> Vec<JournalTopic> {
+    pub(crate) fn all(config: &Config, journal_scope: &JournalScope) -> Vec<JournalTopic> {
         let mut found = Vec::new();
         for (topic, options) in config.journals() {
             let topic = format!("/{}", topic.trim_start_matches('/'));
-            let Ok(Some(folder)) = Folder::open(&options.folder, home, &topic) else { continue };
-            for places in folder.places().unwrap_or_default().chunk_by(|one, next| one.journal == next.journal) {
-                let reader = places.iter().rev().find_map(|place| folder.read(place).ok()?.ok());
+            let Ok(Some(folder)) = Folder::open(&options.folder, journal_scope, &topic) else { continue };
+            for file_ids in folder.file_ids().unwrap_or_default().chunk_by(|one, next| one.journal == next.journal) {
+                let reader = file_ids.iter().rev().find_map(|file_id| folder.read(file_id).ok()?.ok());
                 found.extend(reader.map(|reader| JournalTopic::of(&reader.header.source)));
             }
         }

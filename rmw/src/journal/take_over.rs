@@ -8,14 +8,14 @@ use std::sync::Arc;
 use shoal_shm::lock::LockFile;
 
 use crate::journal::cleanup;
-use crate::journal::folder::{FileId, Folder, Home};
+use crate::journal::folder::{FileId, Folder, JournalScope};
 use crate::journal::format::{TopicInfo, Unusable};
 use crate::journal::writer::Writer;
 use crate::values::error::{Error, Result};
 use crate::values::options::JournalOptions;
 
 /// How often to retry when other publishers take over journals of the topic at the same time.
-const ATTEMPTS: usize = 1000;
+const MAX_ATTEMPTS: usize = 1000;
 
 /// The result of an attempt to take over one journal.
 enum Found {
@@ -30,9 +30,9 @@ enum Found {
 impl Writer {
     /// # Errors
     /// The folder cannot be written, or there is no space in it.
-    pub(crate) fn open(options: &JournalOptions, home: &Home, source: &TopicInfo) -> Result<Writer> {
+    pub(crate) fn open(options: &JournalOptions, journal_scope: &JournalScope, source: &TopicInfo) -> Result<Writer> {
         let options = options.checked()?;
-        let folder = Folder::open_or_create(&options.folder, home, &source.topic)?;
+        let folder = Folder::open_or_create(&options.folder, journal_scope, &source.topic)?;
         cleanup::remove_expired(&folder, options.age_ns());
         let path = folder.dir.path().to_owned();
         take_over(&Arc::new(folder), &options, source).map_err(|error| {
@@ -43,10 +43,10 @@ impl Writer {
 }
 
 fn take_over(folder: &Arc<Folder>, options: &JournalOptions, source: &TopicInfo) -> io::Result<Writer> {
-    'again: for attempt in 0..ATTEMPTS {
-        let places = folder.places()?;
+    'again: for attempt in 0..MAX_ATTEMPTS {
+        let file_ids = folder.file_ids()?;
         let (mut journal, mut last, mut old, mut _lock) = (None, 0, &[][..], None);
-        for own in places.chunk_by(|one, next| one.journal == next.journal) {
+        for own in file_ids.chunk_by(|one, next| one.journal == next.journal) {
             let found = match try_take_over(folder, own, source) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Found::Changed,
                 found => found?,
@@ -59,7 +59,7 @@ fn take_over(folder: &Arc<Folder>, options: &JournalOptions, source: &TopicInfo)
                     _lock = Some(lock);
                     break;
                 }
-                Found::Changed if attempt < ATTEMPTS / 2 => continue 'again,
+                Found::Changed if attempt < MAX_ATTEMPTS / 2 => continue 'again,
                 // A journal that still changes after half of the attempts probably has a writer, so skip it.
                 Found::NotOurs | Found::Changed => {}
             }
@@ -74,16 +74,16 @@ fn take_over(folder: &Arc<Folder>, options: &JournalOptions, source: &TopicInfo)
     Err(io::Error::other("other processes keep changing its files"))
 }
 
-/// Locks the newest file of a journal, and finds its last message. `places` are the journal's files. `NotFound` means
+/// Locks the newest file of a journal, and finds its last message. `file_ids` are the journal's files. `NotFound` means
 /// that the files have changed meanwhile.
-fn try_take_over(folder: &Folder, places: &[FileId], source: &TopicInfo) -> io::Result<Found> {
-    let Some((newest, older)) = places.split_last() else { return Ok(Found::NotOurs) };
+fn try_take_over(folder: &Folder, file_ids: &[FileId], source: &TopicInfo) -> io::Result<Found> {
+    let Some((newest, older)) = file_ids.split_last() else { return Ok(Found::NotOurs) };
     match folder.read(newest) {
         Ok(Ok(reader)) if reader.header.source != *source => return Ok(Found::NotOurs),
         Ok(Err(Unusable::OtherTopic)) => return Ok(Found::NotOurs),
         // Leave the journal alone, because a live writer may be creating this file: a writer keeps the lock of the
         // previous file until it has locked the new one.
-        Ok(Err(Unusable::Unfinished)) if older.last().map_or(Ok(false), |place| folder.is_written(place))? => {
+        Ok(Err(Unusable::Unfinished)) if older.last().map_or(Ok(false), |file_id| folder.is_written(file_id))? => {
             return Ok(Found::NotOurs);
         }
         Ok(Ok(_) | Err(Unusable::Unfinished)) => {}
@@ -100,8 +100,8 @@ fn try_take_over(folder: &Folder, places: &[FileId], source: &TopicInfo) -> io::
     }
     // List the files again. The previous owner may have moved on to a newer file, and another publisher may already
     // have taken over.
-    let now = folder.places()?;
-    let is_newest = now.iter().rfind(|place| place.journal == newest.journal) == Some(newest);
+    let now = folder.file_ids()?;
+    let is_newest = now.iter().rfind(|file_id| file_id.journal == newest.journal) == Some(newest);
     if !is_newest || !lock.still_named(&folder.dir, &newest.name) {
         return Ok(Found::Changed);
     }

@@ -13,9 +13,9 @@ use shoal_shm::segment::Access;
 use shoal_test_support::TempDir;
 
 use super::cursor::Cursor;
-use super::folder::{Folder, Home};
-use super::format::{Head, TopicInfo};
-use super::moment::Moment;
+use super::folder::{Folder, JournalScope};
+use super::format::{RecordHead, TopicInfo};
+use super::timestamp::Timestamp;
 use super::writer::Writer;
 use crate::values::options::JournalOptions;
 
@@ -33,18 +33,18 @@ impl Disk {
     }
 
     fn writer(&self) -> Writer {
-        Writer::open(&self.options(), &home(), &source("/t")).expect("the folder can be written")
+        Writer::open(&self.options(), &journal_scope(), &source("/t")).expect("the folder can be written")
     }
 
     fn folder(&self) -> Arc<Folder> {
-        let folder = Folder::open(&self.0, &home(), "/t").expect("it can be read");
+        let folder = Folder::open(&self.0, &journal_scope(), "/t").expect("it can be read");
         Arc::new(folder.expect("it is there"))
     }
 
     /// The files of the topic, the oldest first.
     fn files(&self) -> Vec<PathBuf> {
         let folder = self.folder();
-        folder.places().expect("it can be read").iter().map(|place| folder.path_of(place)).collect()
+        folder.file_ids().expect("it can be read").iter().map(|file_id| folder.path_of(file_id)).collect()
     }
 
     /// Every message that the journal still has, by its number.
@@ -60,8 +60,8 @@ impl Disk {
     }
 }
 
-fn home() -> Home {
-    Home { access: Access::Owner, domain: "7".into() }
+fn journal_scope() -> JournalScope {
+    JournalScope { access: Access::Owner, domain: "7".into() }
 }
 
 fn source(topic: &str) -> TopicInfo {
@@ -80,9 +80,9 @@ fn put(writer: &mut Writer, body: &[u8]) -> u64 {
 }
 
 fn append(writer: &mut Writer, body: &[u8]) -> u64 {
-    let (number, now) = (writer.last() + 1, Moment::now());
+    let (number, now) = (writer.last() + 1, Timestamp::now());
     let size = body.len() as u32;
-    let head = Head {
+    let head = RecordHead {
         size,
         encapsulation: [0, 1, 0, 0],
         number,
@@ -155,7 +155,7 @@ fn a_publisher_that_begins_does_not_disturb_one_that_begins_a_file() {
     let disk = Disk::new();
     // Each message gets a file of its own.
     let options = JournalOptions { bytes: Some(4), ..disk.options() };
-    let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
+    let mut writer = Writer::open(&options, &journal_scope(), &source("/t")).expect("it can be written");
     std::thread::scope(|scope| {
         let others = scope.spawn(|| {
             for _ in 0..1000 {
@@ -244,7 +244,7 @@ fn a_flipped_byte_costs_at_most_one_message() {
 fn the_oldest_files_go_when_there_is_more_than_the_bound() {
     let disk = Disk::new();
     let options = JournalOptions { bytes: Some(4000), ..disk.options() };
-    let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
+    let mut writer = Writer::open(&options, &journal_scope(), &source("/t")).expect("it can be written");
     for _ in 0..200 {
         put_many(&mut writer, 1);
         let bytes: u64 = disk.files().iter().map(|file| std::fs::metadata(file).expect("it is there").len()).sum();
@@ -259,7 +259,7 @@ fn the_oldest_files_go_when_there_is_more_than_the_bound() {
     assert_eq!(disk.read(writer.journal()), [(number, long)], "the newest message stays, however long it is");
     let journal = writer.journal();
     drop(writer);
-    let mut successor = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
+    let mut successor = Writer::open(&options, &journal_scope(), &source("/t")).expect("it can be written");
     assert_eq!((successor.journal(), successor.last()), (journal, 201));
     put_many(&mut successor, 1);
     assert_eq!(disk.read(journal), expected([202]), "it keeps the bound of what others wrote, too");
@@ -270,9 +270,9 @@ fn messages_that_are_too_old_go() {
     let disk = Disk::new();
     let age = Duration::from_millis(40);
     let options = JournalOptions { age: Some(age), ..disk.options() };
-    let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
+    let mut writer = Writer::open(&options, &journal_scope(), &source("/t")).expect("it can be written");
     put_many(&mut writer, 3);
-    let sent = Moment::now();
+    let sent = Timestamp::now();
     while sent.age() <= age.as_nanos() as u64 {
         std::thread::yield_now();
     }
@@ -288,8 +288,14 @@ fn what_was_not_sent_is_taken_back() {
     let disk = Disk::new();
     let mut writer = disk.writer();
     put_many(&mut writer, 2);
-    let head =
-        Head { size: 3, encapsulation: [0, 1, 0, 0], number: 3, source_timestamp: 0, sent_at: 0, body_checksum: 0 };
+    let head = RecordHead {
+        size: 3,
+        encapsulation: [0, 1, 0, 0],
+        number: 3,
+        source_timestamp: 0,
+        sent_at: 0,
+        body_checksum: 0,
+    };
     let undo = writer.append(head, b"not").expect("there is room");
     writer.undo(undo);
     assert_eq!((writer.last(), disk.read(writer.journal())), (2, expected(1..=2)));
@@ -322,7 +328,7 @@ fn any_topic_has_files_of_its_own_that_people_can_read() {
         ["/a", "/a/b", "/a.b", "/A", "a", "/größe/x y", "/", "/..", "/a/0123456789abcdef", &long, "/line\nbreak"];
     let mut writers = Vec::new();
     for topic in topics {
-        let mut writer = Writer::open(&disk.options(), &home(), &source(topic)).expect(topic);
+        let mut writer = Writer::open(&disk.options(), &journal_scope(), &source(topic)).expect(topic);
         assert_eq!(writer.last(), 0, "{topic}: the journal of another topic");
         put(&mut writer, topic.as_bytes());
         writers.push(writer);
@@ -330,7 +336,7 @@ fn any_topic_has_files_of_its_own_that_people_can_read() {
     let journals: Vec<_> = writers.iter().map(Writer::journal).collect();
     drop(writers);
     for (topic, journal) in topics.into_iter().zip(journals) {
-        let writer = Writer::open(&disk.options(), &home(), &source(topic)).expect(topic);
+        let writer = Writer::open(&disk.options(), &journal_scope(), &source(topic)).expect(topic);
         assert_eq!((writer.journal(), writer.last()), (journal, 1), "{topic}");
     }
     let names: Vec<_> = disk.folder().dir.names().expect("it can be read");
@@ -363,7 +369,7 @@ fn files_of_others_are_neither_read_nor_changed() {
         std::fs::remove_file(folder.join(name)).expect("it is there");
     }
     let other = TopicInfo { type_name: "t/msg/Other".into(), ..source("/t") };
-    let other = Writer::open(&disk.options(), &home(), &other).expect("it can be written");
+    let other = Writer::open(&disk.options(), &journal_scope(), &other).expect("it can be written");
     assert_ne!(other.journal(), journal, "messages of another type");
 }
 
@@ -373,7 +379,7 @@ fn a_folder_that_cannot_be_written_is_named_with_the_reason() {
     std::fs::write(&disk.0, "no folder").expect("it can be written");
     let refused = |folder: &Path| {
         let options = JournalOptions { folder: folder.into(), ..JournalOptions::default() };
-        Writer::open(&options, &home(), &source("/t")).err().expect("it is refused").to_string()
+        Writer::open(&options, &journal_scope(), &source("/t")).err().expect("it is refused").to_string()
     };
     for folder in [&disk.0, &disk.0.join("below"), Path::new("/proc/journal")] {
         let error = refused(folder);

@@ -13,13 +13,13 @@ use shoal_shm::lock::LockFile;
 
 use crate::journal::cleanup::{self, Outdated};
 use crate::journal::folder::{FileId, Folder};
-use crate::journal::format::{Head, Header, TopicInfo, GRID, HEAD};
-use crate::journal::moment::Moment;
+use crate::journal::format::{Header, RecordHead, TopicInfo, ALIGNMENT, HEAD_BYTES};
+use crate::journal::timestamp::Timestamp;
 use crate::values::options::JournalOptions;
 
-/// A file gets at most 1/`FILES` of the journal's size and age limits, so that only a part of the journal is removed at
+/// A file gets at most 1/`FILES_PER_JOURNAL` of the journal's size and age limits, so that only a part of the journal is removed at
 /// a time.
-const FILES: u64 = 4;
+const FILES_PER_JOURNAL: u64 = 4;
 /// The maximum length of a file in bytes, unless a single message is longer.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
@@ -41,8 +41,8 @@ pub(crate) struct Writer {
 /// The file that is being written.
 struct Current {
     file: File,
-    place: FileId,
-    made: Moment,
+    file_id: FileId,
+    created: Timestamp,
     /// The offset of the file's first record, and the offset at which the next record will begin.
     begin: u64,
     end: u64,
@@ -51,9 +51,9 @@ struct Current {
 }
 
 struct Old {
-    place: FileId,
+    file_id: FileId,
     bytes: u64,
-    made: Moment,
+    created: Timestamp,
 }
 
 /// What [`Writer::undo`] needs to undo the last [`Writer::append`].
@@ -64,20 +64,20 @@ pub(crate) struct Undo {
 
 impl Writer {
     /// Continues after message `last` of a journal that this process has taken over. The caller must hold the lock of
-    /// the journal's newest file until this returns. `places` are the journal's files.
+    /// the journal's newest file until this returns. `file_ids` are the journal's files.
     pub(super) fn begin(
         folder: Arc<Folder>,
         options: JournalOptions,
         source: TopicInfo,
         journal: u64,
         last: u64,
-        places: &[FileId],
+        file_ids: &[FileId],
     ) -> io::Result<Writer> {
         let mut old = VecDeque::new();
-        for place in places {
+        for file_id in file_ids {
             // A file that cannot be read is left alone. Another publisher may just have removed an expired one.
-            if let (Ok(Ok(reader)), Ok(found)) = (folder.read(place), std::fs::metadata(folder.path_of(place))) {
-                old.push_back(Old { place: place.clone(), bytes: found.len(), made: reader.header.made });
+            if let (Ok(Ok(reader)), Ok(found)) = (folder.read(file_id), std::fs::metadata(folder.path_of(file_id))) {
+                old.push_back(Old { file_id: file_id.clone(), bytes: found.len(), created: reader.header.created });
             }
         }
         let has_bounds = options.bytes.is_some() || options.age_ns() > 0;
@@ -108,8 +108,8 @@ impl Writer {
     ///
     /// # Errors
     /// An I/O error. The message is then not in the journal.
-    pub(crate) fn append(&mut self, mut head: Head, body: &[u8]) -> io::Result<Undo> {
-        if self.is_full(HEAD as u64 + body.len() as u64) {
+    pub(crate) fn append(&mut self, mut head: RecordHead, body: &[u8]) -> io::Result<Undo> {
+        if self.is_full(HEAD_BYTES as u64 + body.len() as u64) {
             self.rotate()?;
         }
         head.body_checksum = crc32fast::hash(body);
@@ -117,7 +117,7 @@ impl Writer {
         let written = write_all(&self.current.file, &head.to_bytes(self.journal, end), body, end);
         let synced = written.and_then(|()| if self.options.sync { self.current.file.sync_data() } else { Ok(()) });
         if let Err(error) = synced {
-            self.current.cut(end);
+            self.current.truncate(end);
             return Err(error);
         }
         self.current.end = head.next(end);
@@ -127,24 +127,25 @@ impl Writer {
 
     /// Removes the message that was appended last. No reader may have read that message.
     pub(crate) fn undo(&mut self, undo: Undo) {
-        self.current.cut(undo.end);
+        self.current.truncate(undo.end);
         self.current.end = undo.end;
         self.last -= 1;
     }
 
     fn is_full(&self, more: u64) -> bool {
-        let Current { begin, end, made, .. } = self.current;
-        let longest = self.options.bytes.map_or(MAX_FILE_BYTES, |bytes| (bytes / FILES).min(MAX_FILE_BYTES));
+        let Current { begin, end, created, .. } = self.current;
+        let longest =
+            self.options.bytes.map_or(MAX_FILE_BYTES, |bytes| (bytes / FILES_PER_JOURNAL).min(MAX_FILE_BYTES));
         let age = self.options.age_ns();
-        end > begin && (end + more > longest || age > 0 && made.age() > age / FILES)
+        end > begin && (end + more > longest || age > 0 && created.age() > age / FILES_PER_JOURNAL)
     }
 
     /// Starts the next file of the journal.
     fn rotate(&mut self) -> io::Result<()> {
         let next = Current::create(&self.folder, &self.options, &self.source, self.journal, self.last + 1)?;
         // Release the lock of the old file only now, so that the journal is never without an owner.
-        let Current { place, end, made, .. } = std::mem::replace(&mut self.current, next);
-        self.old.push_back(Old { place, bytes: end, made });
+        let Current { file_id, end, created, .. } = std::mem::replace(&mut self.current, next);
+        self.old.push_back(Old { file_id, bytes: end, created });
         self.old_bytes += end;
         cleanup::remove_expired(&self.folder, self.options.age_ns());
         Ok(())
@@ -153,23 +154,23 @@ impl Writer {
     /// Removes the oldest files while the journal exceeds a limit. The file with the last message stays, to show which
     /// number comes next. So do not call this while that message may still be undone.
     pub(crate) fn keep_bounds(&mut self) {
-        let (most, age) = (self.options.bytes.unwrap_or(u64::MAX), self.options.age_ns());
-        self.outdated.keep_bounds(&self.folder, most.saturating_sub(self.old_bytes + self.current.end), age);
+        let (max_bytes, age) = (self.options.bytes.unwrap_or(u64::MAX), self.options.age_ns());
+        self.outdated.keep_bounds(&self.folder, max_bytes.saturating_sub(self.old_bytes + self.current.end), age);
         let is_current_empty = self.current.end == self.current.begin;
         while let Some(oldest) = self.old.front() {
             if is_current_empty && self.old.len() == 1 {
                 return;
             }
             // The last message of the oldest file was written before the next file was created.
-            let newer = self.old.get(1).map_or(self.current.made, |next| next.made);
-            if self.old_bytes + self.current.end <= most && (age == 0 || newer.age() <= age) {
+            let newer = self.old.get(1).map_or(self.current.created, |next| next.created);
+            if self.old_bytes + self.current.end <= max_bytes && (age == 0 || newer.age() <= age) {
                 return;
             }
-            if let Err(error) = self.folder.dir.unlink(&oldest.place.name) {
+            if let Err(error) = self.folder.dir.unlink(&oldest.file_id.name) {
                 if error.kind() != io::ErrorKind::NotFound {
                     log::warn!(
                         "cannot remove the old journal file {}: {error}",
-                        self.folder.path_of(&oldest.place).display()
+                        self.folder.path_of(&oldest.file_id).display()
                     );
                 }
             }
@@ -189,38 +190,38 @@ impl Current {
         journal: u64,
         first: u64,
     ) -> io::Result<Current> {
-        let place = folder.new_place(journal, first);
-        let file = folder.dir.create_new(&place.name)?;
-        Self::fill(folder, options, source, &place, file).inspect_err(|_| drop(folder.dir.unlink(&place.name)))
+        let file_id = folder.new_file_id(journal, first);
+        let file = folder.dir.create_new(&file_id.name)?;
+        Self::fill(folder, options, source, &file_id, file).inspect_err(|_| drop(folder.dir.unlink(&file_id.name)))
     }
 
     fn fill(
         folder: &Folder,
         options: &JournalOptions,
         source: &TopicInfo,
-        place: &FileId,
+        file_id: &FileId,
         file: File,
     ) -> io::Result<Current> {
-        let lock = LockFile::open(&folder.dir, &place.name)?;
+        let lock = LockFile::open(&folder.dir, &file_id.name)?;
         // Before the file was locked, another starting publisher may have mistaken it for the leftover of a dead
         // writer, and removed it. The link count would not show that on FUSE.
-        if !lock.try_exclusive(0)? || !folder.dir.names_file(&place.name, &file) {
+        if !lock.try_exclusive(0)? || !folder.dir.names_file(&file_id.name, &file) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        let made = Moment::now();
-        let (journal, first, age) = (place.journal, place.first, options.age_ns());
-        let header = Header { journal, first, made, age, source: source.clone() }.to_bytes();
+        let created = Timestamp::now();
+        let (journal, first, age) = (file_id.journal, file_id.first, options.age_ns());
+        let header = Header { journal, first, created, age, source: source.clone() }.to_bytes();
         file.write_all_at(&header, 0)?;
         if options.sync {
             file.sync_all()?;
             File::open(folder.dir.path())?.sync_all()?;
         }
         let begin = header.len() as u64;
-        Ok(Current { file, place: place.clone(), made, begin, end: begin, _lock: lock })
+        Ok(Current { file, file_id: file_id.clone(), created, begin, end: begin, _lock: lock })
     }
 
     /// Truncates the file to `end` bytes.
-    fn cut(&self, end: u64) {
+    fn truncate(&self, end: u64) {
         if let Err(error) = self.file.set_len(end) {
             // Only warn: the next message overwrites the leftover bytes. If no message follows, the leftover's checksum
             // shows whether it is complete.
@@ -231,7 +232,7 @@ impl Current {
 
 /// Writes a record, with one system call unless the write is partial.
 fn write_all(file: &File, head: &[u8], body: &[u8], at: u64) -> io::Result<()> {
-    debug_assert_eq!(at % GRID, 0);
+    debug_assert_eq!(at % ALIGNMENT, 0);
     let offset = i64::try_from(at).map_err(io::Error::other)?;
     let written = match pwritev(file, &[IoSlice::new(head), IoSlice::new(body)], offset) {
         Ok(written) => written,

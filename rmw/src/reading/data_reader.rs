@@ -124,16 +124,16 @@ impl DataReader {
         })
     }
 
-    /// Works like [`take`](Self::take), but zero-copy if possible, for samples of at least `least` bytes.
-    pub(crate) fn take_held(&self, least: Option<usize>, holder: Holder<'_>) -> Result<Option<Taken>> {
-        self.take_with(&mut |location| loans::lend(location, least, holder))
+    /// Works like [`take`](Self::take), but zero-copy if possible, for samples of at least `min_size` bytes.
+    pub(crate) fn take_held(&self, min_size: Option<usize>, holder: Holder<'_>) -> Result<Option<Taken>> {
+        self.take_with(&mut |location| loans::lend(location, min_size, holder))
     }
 
     /// Works like [`take_held`](Self::take_held), but first offers the sample's attachment to `sink`.
     pub(crate) fn take_attached(
         &self,
         sink: AttachmentSink<'_>,
-        least: Option<usize>,
+        min_size: Option<usize>,
         holder: Holder<'_>,
     ) -> Result<Option<Taken>> {
         self.take_with(&mut |mut location| {
@@ -143,13 +143,13 @@ impl DataReader {
                     return Ok(taken);
                 }
             }
-            loans::lend(location, least, holder)
+            loans::lend(location, min_size, holder)
         })
     }
 
     #[inline(always)]
     fn take_with(&self, read: &mut impl FnMut(Location<'_>) -> ReadResult) -> Result<Option<Taken>> {
-        self.setup.context.note_take(self.setup.slot);
+        self.setup.context.on_take(self.setup.slot);
         let mut taken = None;
         let result = self.setup.context.lock_to_run(&self.state)?.take(read, &mut taken);
         self.log_losses();
@@ -237,15 +237,15 @@ impl DataReader {
 
     /// When a wait has to check the reader again without a wake-up, in ns of CLOCK_MONOTONIC.
     #[inline]
-    pub(crate) fn next_moment(&self) -> Option<u64> {
+    pub(crate) fn next_due_time(&self) -> Option<u64> {
         if self.setup.shares_work.load(Ordering::Relaxed) || self.setup.must_retry.load(Ordering::Relaxed) {
-            return self.next_moment_slow();
+            return self.next_due_time_slow();
         }
         None
     }
 
     #[cold]
-    fn next_moment_slow(&self) -> Option<u64> {
+    fn next_due_time_slow(&self) -> Option<u64> {
         self.of_work(|_, work| work.next_lease_end).into_iter().chain(self.next_retry()).min()
     }
 
@@ -260,7 +260,7 @@ impl DataReader {
 
     /// What has become of the samples so far.
     pub(crate) fn fates(&self) -> Fates {
-        *self.state.lock_to_run().queue.sources.ledger.fates()
+        *self.state.lock_to_run().queue.sources.counts.fates()
     }
 
     /// Fills `arrivals` with the samples that have arrived since the last call.
@@ -301,7 +301,7 @@ impl DataReader {
         if self.setup.context.is_usable() {
             state.skip_replaced();
             // The old filter decides about all samples that have arrived, also if the callback thread is late.
-            state.keep_filter_up();
+            state.run_filter();
         }
         state.set_filter(filter)
     }

@@ -31,7 +31,7 @@ impl<'a> LazyHazard<'a> {
     }
 
     /// Call this after a read found nothing. Returns an error if no word was free, in which case the sample may exist.
-    pub(crate) fn granted(&self) -> Result<()> {
+    pub(crate) fn check_acquired(&self) -> Result<()> {
         match self.slot.get() {
             Some(None) => Err(all_in_use()),
             _ => Ok(()),

@@ -9,7 +9,9 @@ use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 use shoal_shm::sync::Mutex;
 use shoal_shm::unread;
 
-use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, ArrivalTotal, Countable, SOON};
+use crate::domain::callbacks::interface::{
+    mapping_retry_time, ArrivalCount, ArrivalTotal, Countable, COUNT_LOCK_TIMEOUT,
+};
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};
 use crate::domain::matching::Channel;
@@ -57,10 +59,10 @@ impl Countable for Inbox {
         arrived
     }
 
-    fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
-        let reader = &mut *self.reader.try_lock_for(SOON)?;
-        let count_arrivals = self.count_arrivals_of(reader);
-        Some((count_arrivals, reader.refused))
+    fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
+        let reader = &mut *self.reader.try_lock_for(COUNT_LOCK_TIMEOUT)?;
+        let count = self.count_arrivals_of(reader);
+        Some((count, reader.refused))
     }
 
     fn total_if_idle(&self) -> Option<u64> {
@@ -73,8 +75,8 @@ impl Countable for Inbox {
         }
     }
 
-    fn next_moment(&self) -> Option<u64> {
-        let recount = self.reader.lock().refused.then(after_refusal);
+    fn next_due_time(&self) -> Option<u64> {
+        let recount = self.reader.lock().refused.then(mapping_retry_time);
         recount.into_iter().chain(self.arrived.next_repetition()).min()
     }
 }
@@ -147,7 +149,7 @@ impl ResponseReader {
     pub(crate) fn take(&mut self, context: &Context, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         let taken = self.take_next(context, sink);
         if taken.is_err() && self.counting {
-            self.arrived.note_failed_take(context.registry(), self.last_received);
+            self.arrived.record_failed_take(context.registry(), self.last_received);
         }
         taken
     }
@@ -162,7 +164,7 @@ impl ResponseReader {
             let Some((index, sequence)) = unread else { break Ok(None) };
             match self.read(context, index, sequence?, sink)? {
                 Some(Err(Error::Decode(reason))) => {
-                    self.losses.explain(&reason);
+                    self.losses.set_decode_error(&reason);
                     self.losses.add(context.registry(), 1, LossCause::Undecodable, true);
                 }
                 Some(taken) => break taken.map(|meta| Some(self.describe(context, &meta))),
@@ -188,7 +190,7 @@ impl ResponseReader {
             && !self.services.is_empty()
         {
             // Unmaps the memory of services that have gone.
-            self.scan_if_moved(registry);
+            self.scan_if_changed(registry);
         }
         if !unread::is_marked(hot.pending()) {
             if self.refused {
@@ -197,13 +199,13 @@ impl ResponseReader {
             return;
         }
         self.active |= unread::take_pending(hot.pending(), hot.draining());
-        self.scan_if_moved(registry);
+        self.scan_if_changed(registry);
         if self.counting {
             self.count(context);
         }
     }
 
-    fn scan_if_moved(&mut self, registry: &Registry) {
+    fn scan_if_changed(&mut self, registry: &Registry) {
         // The topic's change counter is read first, so that a change during the scan causes another scan.
         let generation = registry.graph().readers_generation(self.channel.topic);
         if self.generation != Some(generation) {
@@ -315,7 +317,7 @@ impl ResponseReader {
         let table = words.cell(service.slot.cell).response_table();
         let memory = service.views.memory(context.peers());
         let Some((_, head)) = find_head(&memory, table, self.gid.0, &mut service.hint) else {
-            return memory.granted().map(|()| None);
+            return memory.check_mapped().map(|()| None);
         };
         Ok(words.is_registered(&service.slot).then_some(head))
     }
@@ -334,7 +336,7 @@ impl ResponseReader {
         let hot = words.cell(service.slot.cell);
         let memory = service.views.memory(context.peers());
         let Some((entry, _)) = find_head(&memory, hot.response_table(), self.gid.0, &mut service.hint) else {
-            return memory.granted().map(|()| None);
+            return memory.check_mapped().map(|()| None);
         };
         let (slot, owner) = (service.slot, service.context);
         let buffer = self.buffer.get_or_insert_default();
@@ -349,8 +351,8 @@ impl ResponseReader {
         let is_damaged = read.as_ref().is_err_and(|miss| *miss != ReadError::Lapped)
             && context.registry().graph().slot_state(slot.id) == Some(SlotState::Live);
         let read = match read {
-            Ok(read) => memory.stayed_whole().map(|()| read)?,
-            Err(_) => memory.granted().and(hazard.granted()).map(|()| None)?,
+            Ok(read) => memory.check_not_truncated().map(|()| read)?,
+            Err(_) => memory.check_mapped().and(hazard.check_acquired()).map(|()| None)?,
         };
         if read.is_none() && !entry.is_current(hot.response_table()) {
             // The next round finds the entry in the new table.

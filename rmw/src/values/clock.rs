@@ -7,7 +7,7 @@ use shoal_shm::futex::{coarse_monotonic_nanos, coarse_wall_nanos, Deadline};
 
 /// A follower that has not subscribed to a new publisher after this many nanoseconds does not want the topic, or was
 /// killed.
-pub(crate) const FOLLOWER_PATIENCE: u64 = 5_000_000_000;
+pub(crate) const FOLLOWER_TIMEOUT: u64 = 5_000_000_000;
 
 /// How often to try for two equal readings of a coarse clock. The second attempt succeeds unless the thread was
 /// interrupted. If the coarse clock changes during every attempt, the last difference is used.

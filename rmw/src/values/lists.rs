@@ -45,7 +45,7 @@ const MORE_PEERS: usize = 8;
 
 /// Reserves spare capacity in two lists that are used alternately. Call this after filling `list`. If `list` has grown
 /// or is new, both lists get room for [`MORE_PEERS`] more entries. `other` is emptied.
-pub(crate) fn leave_room<T>(list: &mut Vec<T>, other: &mut Vec<T>) {
+pub(crate) fn reserve_spare<T>(list: &mut Vec<T>, other: &mut Vec<T>) {
     other.clear();
     if list.capacity() != other.capacity() || list.capacity() == 0 {
         list.reserve_exact(MORE_PEERS);

@@ -57,8 +57,8 @@ pub trait Outgoing {
     /// The same as for [`size`](Self::size).
     fn write_if_it_fits(&self, out: &mut [u8]) -> Result<usize> {
         let size = self.size()?;
-        if let Some(room) = out.get_mut(..size) {
-            write_exactly(self, room)?;
+        if let Some(body) = out.get_mut(..size) {
+            write_exactly(self, body)?;
         }
         Ok(size)
     }
@@ -160,9 +160,9 @@ pub struct SharedBytes {
 }
 
 /// The error of a caller that sends or returns a message that it does not have on loan.
-pub(crate) fn not_on_loan(at: *const u8, whose: &str) -> Error {
+pub(crate) fn not_on_loan(at: *const u8, owner: &str) -> Error {
     Error::Other(format!(
-        "the message at {at:p} is not on loan from this {whose}: it comes from elsewhere, or was given back already"
+        "the message at {at:p} is not on loan from this {owner}: it comes from elsewhere, or was given back already"
     ))
 }
 
@@ -224,7 +224,10 @@ impl Related {
             Self::Nothing => 0,
             Self::JournalNumber(number) => number,
             Self::Relayed(Relayed { origin, sequence, is_history, .. }) => {
-                RELAYED | if is_history { HISTORY } else { 0 } | u64::from(origin & ORIGIN) << 32 | u64::from(sequence)
+                RELAYED
+                    | if is_history { HISTORY } else { 0 }
+                    | u64::from(origin & ORIGIN_MASK) << 32
+                    | u64::from(sequence)
             }
             Self::Request(sequence) => sequence as u64,
             Self::Attachment(header) => header.word(),
@@ -238,7 +241,7 @@ impl Related {
             0 => Self::Nothing,
             number @ 1..RELAYED => Self::JournalNumber(number),
             word => Self::Relayed(Relayed {
-                origin: (word >> 32) as u32 & ORIGIN,
+                origin: (word >> 32) as u32 & ORIGIN_MASK,
                 sequence: word as u32,
                 is_history: word & HISTORY != 0,
                 source_timestamp: meta.source_timestamp,
@@ -253,7 +256,7 @@ impl Related {
 }
 
 /// The bits of an [origin](Relayed::origin) that count.
-const ORIGIN: u32 = (1 << 30) - 1;
+const ORIGIN_MASK: u32 = (1 << 30) - 1;
 
 /// Says that a publisher only passes a message on, and from whom. A subscription takes each message of an original
 /// publisher once, even if a second publisher passes it on again.
@@ -276,12 +279,12 @@ impl Relayed {
     /// The copy looks like the history of another origin, so the volatile subscriptions of older releases skip it.
     #[must_use]
     pub fn ahead(self) -> Self {
-        Self { origin: !self.origin & ORIGIN, is_history: true, ..self }
+        Self { origin: !self.origin & ORIGIN_MASK, is_history: true, ..self }
     }
 
     /// The message of which this would be the [early copy](Self::ahead).
     pub(crate) fn original(self) -> Option<Self> {
-        self.is_history.then_some(Self { origin: !self.origin & ORIGIN, is_history: false, ..self })
+        self.is_history.then_some(Self { origin: !self.origin & ORIGIN_MASK, is_history: false, ..self })
     }
 }
 

@@ -27,18 +27,18 @@ pub(super) fn ended_handles() -> u64 {
 }
 
 #[derive(Default)]
-struct Place {
+struct AnchorCell {
     /// How many anchors have had this place before.
     generation: u32,
     entity: Option<Weak<dyn Any + Send + Sync>>,
 }
 
-static SPARE: ForkSafe<Vec<AnchorRef>> = ForkSafe::new(Vec::new());
+static FREE_CELLS: ForkSafe<Vec<AnchorRef>> = ForkSafe::new(Vec::new());
 
 /// Refers to an entity for as long as its [`Anchor`] lives.
 #[derive(Clone, Copy)]
 pub(super) struct AnchorRef {
-    place: &'static Mutex<Place>,
+    cell: &'static Mutex<AnchorCell>,
     generation: u32,
 }
 
@@ -46,9 +46,9 @@ impl AnchorRef {
     /// The entity. `None` if it has ended.
     #[inline(always)]
     pub(super) fn get<T: Any + Send + Sync>(self) -> Option<Arc<T>> {
-        let place = self.place.lock();
-        let entity = place.entity.as_ref().filter(|_| place.generation == self.generation)?.upgrade()?;
-        drop(place);
+        let cell = self.cell.lock();
+        let entity = cell.entity.as_ref().filter(|_| cell.generation == self.generation)?.upgrade()?;
+        drop(cell);
         entity.downcast().ok()
     }
 }
@@ -61,20 +61,20 @@ pub struct Anchor {
     reference: AnchorRef,
     /// Only a mark can make the reader ready. The value is the index of its slot. With a valid note, a wait skips the
     /// reader without touching it.
-    pub(super) note: IdleStamp,
+    pub(super) idle_stamp: IdleStamp,
 }
 
 impl Anchor {
     /// An anchor for a publisher, subscription, service or client.
     pub fn new(entity: Weak<dyn Any + Send + Sync>) -> Anchor {
-        let note = IdleStamp::default();
-        let spare = SPARE.lock().pop();
-        if let Some((reference, mut place)) = spare.and_then(|spare| Some((spare, spare.place.try_lock()?))) {
-            place.entity = Some(entity);
-            return Anchor { reference, note };
+        let idle_stamp = IdleStamp::default();
+        let spare = FREE_CELLS.lock().pop();
+        if let Some((reference, mut cell)) = spare.and_then(|spare| Some((spare, spare.cell.try_lock()?))) {
+            cell.entity = Some(entity);
+            return Anchor { reference, idle_stamp };
         }
-        let place = Box::leak(Box::new(Mutex::new(Place { generation: 0, entity: Some(entity) })));
-        Anchor { reference: AnchorRef { place, generation: 0 }, note }
+        let cell = Box::leak(Box::new(Mutex::new(AnchorCell { generation: 0, entity: Some(entity) })));
+        Anchor { reference: AnchorRef { cell, generation: 0 }, idle_stamp }
     }
 
     /// A reference to the entity.
@@ -87,11 +87,11 @@ impl Anchor {
 impl Drop for Anchor {
     fn drop(&mut self) {
         outdate_caches();
-        let Some(mut place) = self.reference.place.try_lock() else { return };
-        let generation = place.generation.wrapping_add(1);
-        *place = Place { generation, entity: None };
-        drop(place);
-        SPARE.lock().push(AnchorRef { generation, ..self.reference });
+        let Some(mut cell) = self.reference.cell.try_lock() else { return };
+        let generation = cell.generation.wrapping_add(1);
+        *cell = AnchorCell { generation, entity: None };
+        drop(cell);
+        FREE_CELLS.lock().push(AnchorRef { generation, ..self.reference });
     }
 }
 

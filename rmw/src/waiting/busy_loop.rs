@@ -12,7 +12,7 @@ use shoal_registry::HotCell;
 use crate::waiting::waitable::{Item, Waitable};
 
 /// Only one of so many waits is examined.
-const PERIOD: u32 = 4;
+const CHECK_EVERY: u32 = 4;
 
 thread_local! {
     static WAITS: Cell<u32> = const { Cell::new(0) };
@@ -35,7 +35,7 @@ impl Progress {
 /// Call this after a wait that has found items ready at once. Returns whether to examine it with [`is_stuck`].
 #[inline]
 pub(super) fn is_examined() -> bool {
-    WAITS.set((WAITS.get() + 1) % PERIOD);
+    WAITS.set((WAITS.get() + 1) % CHECK_EVERY);
     WAITS.get() == 0
 }
 

@@ -11,7 +11,7 @@
 //! # When a cache holds
 //! 1. The caller names each entry by a *key*, such as the address of its handle. A position with another key than
 //!    before is looked up again. No key changes its meaning without [`outdate_caches`](crate::outdate_caches).
-//! 2. A cache has the context's [revision](Context::note_revision). Each check compares it after reading the cells, and
+//! 2. A cache has the context's [revision](Context::cache_revision). Each check compares it after reading the cells, and
 //!    before consuming a trigger. If it has changed, all entries become active, and the next wait fills the cache again.
 //! 3. An entry is skipped only if it belongs to the waiting context, and its senders ring this thread's doorbell.
 //!
@@ -89,7 +89,7 @@ impl WaitCache {
         // The other mode watches the streams of all subscriptions. After a shutdown no reader is ready.
         // A shutdown raises the revision, so that is read first.
         let revision = context.and_then(|context| {
-            let revision = context.note_revision();
+            let revision = context.cache_revision();
             (mode == InterruptMode::Once && context.is_usable()).then_some(revision)
         });
         if revision != self.revision || ended_handles() != self.ended_handles {
@@ -111,7 +111,7 @@ impl WaitCache {
     /// marks, as [`shoal_shm::unread::is_idle`] explains.
     #[inline]
     fn is_outdated(&self, context: &Context) -> bool {
-        self.revision.is_some_and(|revision| revision != context.note_revision())
+        self.revision.is_some_and(|revision| revision != context.cache_revision())
     }
 
     /// Moves on to another revision. The caller sees to it that none of the current entries stays skipped.
@@ -205,14 +205,14 @@ impl CachedWait<'_> {
                 reader.key = key;
                 reader.samples = None;
             }
-            match anchor.note.read(revision).map(KnownCell::new) {
+            match anchor.idle_stamp.read(revision).map(KnownCell::new) {
                 Some(cell) if words.cell(cell).doorbells() & doorbell != 0 => {
                     reader.skipped = Some((cell, anchor.to_ref(), wanted));
                 }
                 _ => {
                     reader.skipped = None;
                     let item = active.add_endpoint(first + index, anchor.to_ref(), wanted);
-                    write_note(&anchor.note, item, revision, context);
+                    write_idle_stamp(&anchor.idle_stamp, item, revision, context);
                 }
             }
         }
@@ -233,7 +233,7 @@ impl CachedWait<'_> {
             }
             *guard = Guard { key, skipped: None };
             let Some(condition) = look_up(index)? else { continue };
-            if revision.is_some() && self.context.is_some_and(|context| condition.is_users_in(context)) {
+            if revision.is_some() && self.context.is_some_and(|context| condition.is_user_condition_of(context)) {
                 condition.shared_trigger().listen(*doorbell);
                 guard.skipped = Some(condition);
             } else {
@@ -445,7 +445,7 @@ fn idle_until(item: Waitable<'_>, context: &Context) -> Option<PeersSeen> {
 
 /// Writes an item's note if later waits with this revision and context may skip the item.
 #[cold]
-fn write_note(note: &IdleStamp, item: Option<Waitable<'_>>, revision: u64, context: &Context) {
+fn write_idle_stamp(idle_stamp: &IdleStamp, item: Option<Waitable<'_>>, revision: u64, context: &Context) {
     let Some(item) = item else { return };
     if !item.context_registry().is_some_and(|own| Arc::ptr_eq(own, context.registry())) {
         return;
@@ -457,6 +457,6 @@ fn write_note(note: &IdleStamp, item: Option<Waitable<'_>>, revision: u64, conte
         _ => None,
     };
     if let Some(index) = index {
-        note.write(revision, index);
+        idle_stamp.write(revision, index);
     }
 }

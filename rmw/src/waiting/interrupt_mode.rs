@@ -18,7 +18,7 @@ pub enum InterruptMode {
 
 thread_local! {
     /// Number of the last interruption that ended a wait of this thread in [`InterruptMode::Once`].
-    static TOLD: Cell<u64> = const { Cell::new(0) };
+    static LAST_REPORTED: Cell<u64> = const { Cell::new(0) };
 }
 
 impl InterruptMode {
@@ -29,7 +29,7 @@ impl InterruptMode {
             return false;
         }
         if self == InterruptMode::Once {
-            TOLD.set(interruption().count);
+            LAST_REPORTED.set(interruption().count);
         }
         true
     }
@@ -42,7 +42,7 @@ impl InterruptMode {
     #[cold]
     #[inline(never)]
     fn is_ended_by(self, interruption: u64) -> bool {
-        self == InterruptMode::UntilResumed || TOLD.get() != interruption
+        self == InterruptMode::UntilResumed || LAST_REPORTED.get() != interruption
     }
 }
 

@@ -89,13 +89,13 @@ pub(super) struct OtherContexts {
     /// Their doorbells can end the wait, too.
     pub(super) registries: Vec<Arc<Registry>>,
     /// Keeps the contexts of guard conditions from ending while the thread is parked there.
-    pub(super) homes: Vec<Arc<Context>>,
+    pub(super) contexts: Vec<Arc<Context>>,
 }
 
 impl OtherContexts {
     pub(super) fn clear(&mut self) {
         self.registries.clear();
-        self.homes.clear();
+        self.contexts.clear();
     }
 
     #[inline]

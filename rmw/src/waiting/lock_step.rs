@@ -13,7 +13,7 @@ use smallvec::{smallvec, SmallVec};
 use crate::domain::callbacks::interface::Countable;
 use crate::domain::context::Context;
 use crate::domain::lock_step::countdown::TimedWait;
-use crate::domain::lock_step::gate::{Gate, Passed, Scope, Waiter};
+use crate::domain::lock_step::gate::{Gate, GateResult, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;
 use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
@@ -54,9 +54,9 @@ pub(super) fn wait(
     }
     ready.fill(false);
     match gate.pass(context.registry(), &mut GatedWait { mode, context, items, ready, timed }) {
-        Passed::Found(outcome) => Some(outcome),
-        Passed::TimedOut => Some(Outcome::TimedOut),
-        Passed::Released => None,
+        GateResult::Found(outcome) => Some(outcome),
+        GateResult::TimedOut => Some(Outcome::TimedOut),
+        GateResult::Released => None,
     }
 }
 

@@ -14,7 +14,7 @@ use crate::waiting::items::Items;
 use crate::waiting::waitable::{Item, Waitable};
 
 /// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.
-pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
+pub(super) const SHUTDOWN_TRIGGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A thread that has asked the senders to its items for wake-ups.
 pub(super) struct Sleeper<'a> {
@@ -47,9 +47,9 @@ fn listen(context: &Arc<Context>, items: &mut impl Items) -> bool {
         let Waitable::Guard(guard) = item else { continue };
         waits_for_graph |= guard.is_graph();
         is_guarded |= !guard.is_graph();
-        if let Some(home) = guard.home_beside(context) {
-            others.add(home.registry(), context);
-            others.homes.push(home);
+        if let Some(other) = guard.other_context(context) {
+            others.add(other.registry(), context);
+            others.contexts.push(other);
         }
     }
     if waits_for_graph {
@@ -82,13 +82,13 @@ impl<'a> Sleeper<'a> {
     /// # Errors
     /// The domain's registry file was truncated, so no other process could end this wait any more.
     #[cold]
-    pub(super) fn note_end_of_context(&mut self, now: Deadline) -> Result<()> {
+    pub(super) fn on_context_ended(&mut self, now: Deadline) -> Result<()> {
         let Some(end) = self.context.end_of_waits() else { return self.context.check_intact() };
         self.has_seen_shutdown = true;
         if !self.is_guarded {
             self.at = Some(self.at.map_or(end, |at| at.min(end)));
         } else if self.at.is_none() && self.mode == InterruptMode::Once {
-            self.at = Some(now.plus(LAST_TRIGGER));
+            self.at = Some(now.plus(SHUTDOWN_TRIGGER_TIMEOUT));
             self.ends_as_ready = true;
         }
         self.context.check_intact()
@@ -143,8 +143,8 @@ impl<'a> Sleeper<'a> {
         let mut needs_sweeps = false;
         for item in items.iter().map(Item::waitable) {
             needs_sweeps |= item.needs_sweeps();
-            if let Some(moment) = item.next_moment() {
-                include(Deadline::at(moment));
+            if let Some(time) = item.next_due_time() {
+                include(Deadline::at(time));
             }
         }
         if needs_sweeps {

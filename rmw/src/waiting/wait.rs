@@ -19,7 +19,7 @@ use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 use crate::values::error::{Error, Result};
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::items::{AllActive, Items, OtherContexts};
-use crate::waiting::sleeper::{Sleeper, LAST_TRIGGER};
+use crate::waiting::sleeper::{Sleeper, SHUTDOWN_TRIGGER_TIMEOUT};
 use crate::waiting::waitable::{collect_ready, Item, Waitable};
 use crate::waiting::{busy_loop, lock_step};
 
@@ -95,7 +95,7 @@ pub(super) fn wait_for(
     let mut limit = TimeLimit { timeout, end: None };
     // A busy executor finds work at once. It then reads no clock, and does not prepare to sleep.
     let mut sleeper = None;
-    let mut pause: Option<SlowWait> = None;
+    let mut slow_wait: Option<SlowWait> = None;
     let outcome = loop {
         if let Some(outcome) = check(mode, context, items, &mut limit) {
             break outcome;
@@ -103,25 +103,25 @@ pub(super) fn wait_for(
         let now = Deadline::now();
         let sleeper = sleeper.get_or_insert_with(|| Sleeper::new(mode, context, items, limit.end(now)));
         if !context.is_usable() {
-            sleeper.note_end_of_context(now)?;
+            sleeper.on_context_ended(now)?;
         }
         if sleeper.at.is_some_and(|end| end <= now) {
-            if pause.is_none() {
+            if slow_wait.is_none() {
                 context.registry().timeline().record(Step::Poll, items.wait_set(), now.nanos());
             }
-            adaptive_spin::end_wait(pause, false);
+            adaptive_spin::end_wait(slow_wait, false);
             return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
         }
-        let pause = pause.get_or_insert_with(|| {
+        let slow_wait = slow_wait.get_or_insert_with(|| {
             context.registry().timeline().record(Step::Wait, items.wait_set(), now.nanos());
             SlowWait::begin_at(now)
         });
-        if !pause.poll(sleeper.at, || !sleeper.may_sleep(items)) {
+        if !slow_wait.poll(sleeper.at, || !sleeper.may_sleep(items)) {
             sleeper.sleep(items);
         }
     };
-    if pause.is_some() {
-        adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
+    if slow_wait.is_some() {
+        adaptive_spin::end_wait(slow_wait, outcome != Outcome::Interrupted);
     } else {
         end_at_once(context, items, timeout);
     }
@@ -140,12 +140,12 @@ fn end_at_once(context: &Context, items: &mut impl Items, timeout: Option<Durati
     lock_step::announce(items.active(), items.doorbell());
     adaptive_spin::end_wait(None, true);
     if busy_loop::is_examined() {
-        give_way_if_stuck(context, items);
+        yield_if_stuck(context, items);
     }
 }
 
 #[inline(never)]
-fn give_way_if_stuck(context: &Context, items: &mut impl Items) {
+fn yield_if_stuck(context: &Context, items: &mut impl Items) {
     let progress = items.progress_of_skipped(context);
     let (items, ready) = items.with_results();
     if busy_loop::is_stuck(progress, items, ready) {
@@ -154,8 +154,8 @@ fn give_way_if_stuck(context: &Context, items: &mut impl Items) {
 }
 
 #[cold]
-fn too_few_results(items: usize, room: usize) -> Error {
-    Error::InvalidArgument(format!("the wait has {items} items, but the array of results has room for {room}"))
+fn too_few_results(items: usize, capacity: usize) -> Error {
+    Error::InvalidArgument(format!("the wait has {items} items, but the array of results has room for {capacity}"))
 }
 
 /// The time-out of a wait. It counts from the moment at which the wait first needs the time.
@@ -238,7 +238,7 @@ pub(super) fn wait_without_context(
     ready: &mut [bool],
     timeout: Option<Duration>,
 ) -> Outcome {
-    let end = Instant::now().checked_add(timeout.unwrap_or(LAST_TRIGGER));
+    let end = Instant::now().checked_add(timeout.unwrap_or(SHUTDOWN_TRIGGER_TIMEOUT));
     loop {
         if mode.is_interrupted() {
             ready.fill(false);

@@ -60,9 +60,9 @@ impl<'a> Waitable<'a> {
         match self {
             Waitable::Subscription(subscription) => {
                 subscription.has_data()
-                    || streams_of(subscription).is_some_and(|streams| match mode {
-                        InterruptMode::Once => streams.has_stream_news(false),
-                        InterruptMode::UntilResumed => streams.stream_outcome().is_some(),
+                    || reader_with_streams(subscription).is_some_and(|reader| match mode {
+                        InterruptMode::Once => reader.has_new_stream_event(false),
+                        InterruptMode::UntilResumed => reader.stream_outcome().is_some(),
                     })
             }
             Waitable::Relay(relay) => relay.has_news(),
@@ -77,9 +77,9 @@ impl<'a> Waitable<'a> {
     fn report(&self, mode: InterruptMode) -> Report {
         let ready = match self {
             Waitable::Guard(guard) => guard.consume(),
-            Waitable::Subscription(subscription) => match streams_of(subscription) {
-                Some(streams) if mode == InterruptMode::UntilResumed => return report_stream(subscription, streams),
-                Some(streams) if !subscription.has_data() => streams.has_stream_news(true),
+            Waitable::Subscription(subscription) => match reader_with_streams(subscription) {
+                Some(reader) if mode == InterruptMode::UntilResumed => return report_stream(subscription, reader),
+                Some(reader) if !subscription.has_data() => reader.has_new_stream_event(true),
                 Some(_) => true,
                 None => subscription.has_data(),
             },
@@ -134,7 +134,7 @@ impl<'a> Waitable<'a> {
         match self {
             Waitable::Event(event) => event.needs_sweeps(),
             Waitable::Subscription(subscription) => {
-                streams_of(subscription).is_some() || subscription.data_reader().has_open_work()
+                reader_with_streams(subscription).is_some() || subscription.data_reader().has_open_work()
             }
             Waitable::Guard(guard) => guard.needs_sweeps(),
             Waitable::Relay(_) | Waitable::Service(_) | Waitable::Client(_) => false,
@@ -143,30 +143,30 @@ impl<'a> Waitable<'a> {
 
     /// The next time at which the item may become ready without a wake-up, in ns of CLOCK_MONOTONIC.
     #[inline]
-    pub(super) fn next_moment(&self) -> Option<u64> {
+    pub(super) fn next_due_time(&self) -> Option<u64> {
         match self {
-            Waitable::Event(event) => event.next_moment(),
-            Waitable::Subscription(subscription) => subscription.data_reader().next_moment(),
+            Waitable::Event(event) => event.next_due_time(),
+            Waitable::Subscription(subscription) => subscription.data_reader().next_due_time(),
             _ => None,
         }
     }
 }
 
 /// The data reader of a subscription, if the user watches for the ends of its streams.
-fn streams_of(subscription: &Subscription) -> Option<&DataReader> {
+fn reader_with_streams(subscription: &Subscription) -> Option<&DataReader> {
     Some(subscription.data_reader()).filter(|reader| reader.watches_streams())
 }
 
 /// Checks a subscription for a caller that handles streams: the result is samples, a stream event, or nothing.
 #[cold]
-fn report_stream(subscription: &Subscription, streams: &DataReader) -> Report {
+fn report_stream(subscription: &Subscription, reader: &DataReader) -> Report {
     // Ask for samples first. Then the check below also finds the end of a day (a publisher's session) that comes before
     // these samples.
     let has_data = subscription.has_data();
-    match streams.outcome_before_samples() {
+    match reader.outcome_before_samples() {
         Some(outcome) => Report::Stream(outcome),
         None if has_data => Report::Ready,
-        None => streams.stream_outcome().map_or(Report::Nothing, Report::Stream),
+        None => reader.stream_outcome().map_or(Report::Nothing, Report::Stream),
     }
 }
 

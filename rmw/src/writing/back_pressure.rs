@@ -69,7 +69,7 @@ impl BackPressure<'_> {
         let enough = (self.head + 1).saturating_sub(window);
         let has_room = |readers: &mut Readers| match queue {
             Some(queue) => queue.done_up_to(self.acknowledged, enough) >= enough,
-            None => readers.least_read(self.context, self.info, enough) >= enough,
+            None => readers.min_acknowledged(self.context, self.info, enough) >= enough,
         };
         if has_room(readers) {
             return Ok(());
@@ -129,7 +129,7 @@ impl BackPressure<'_> {
 
     fn remove_dead_readers(&self, readers: &mut Readers) {
         self.context.registry().sweep();
-        readers.refresh_if_moved(self.context.registry(), self.info);
+        readers.refresh_if_changed(self.context.registry(), self.info);
     }
 }
 

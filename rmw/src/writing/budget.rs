@@ -17,11 +17,11 @@ use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
-use crate::domain::memory::shares::{self, MIN_QUEUE_BYTES, STEP};
+use crate::domain::memory::shares::{self, MAX_GRANT_BYTES, MIN_QUEUE_BYTES};
 use crate::values::clock::mono_ns;
 use crate::values::error;
-use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::kept_samples::{KeptSamples, Warnings};
+use crate::writing::quota::{Growth, Quota};
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{Prepared, Scratch};
 
@@ -32,7 +32,7 @@ const MIN_BYTES_IN_FLIGHT: u64 = 256 << 10;
 /// What a data writer remembers of its memory between two sends.
 #[derive(Default)]
 pub(crate) struct Budget {
-    allowance: Allowance,
+    quota: Quota,
     /// How many bytes the data writer owned when it last checked whether it has to report a shortage.
     reported: u64,
     /// The data writer has asked its readers to copy samples instead of *holding* them (keeping them zero-copy).
@@ -46,10 +46,10 @@ impl Budget {
     /// How many bytes the data writer may use before it drops unread samples.
     #[inline]
     pub(crate) fn share(&self) -> u64 {
-        self.allowance.share()
+        self.quota.share()
     }
 
-    /// Whether a data writer with this cache has to [settle](RingMemory::settle) after a send.
+    /// Whether a data writer with this cache has to [settle](RingMemory::trim) after a send.
     #[inline]
     pub(crate) fn is_exceeded_by(&self, cache: &Cache) -> bool {
         cache.bytes() > self.share().min(KEEP)
@@ -57,7 +57,7 @@ impl Budget {
 
     /// How many bytes the data writer may use before it waits for its readers. This is at least the share.
     pub(crate) fn in_flight(&self) -> u64 {
-        self.allowance.share_for_promises().max(MIN_BYTES_IN_FLIGHT).min(self.allowance.ceiling())
+        self.quota.share_for_promises().max(MIN_BYTES_IN_FLIGHT).min(self.quota.ceiling())
     }
 }
 
@@ -122,7 +122,7 @@ impl RingMemory<'_> {
     /// needs `more` bytes. That is at least one. `None`: no sample has to go.
     pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
         let growth = self.writer.growth();
-        if self.budget.allowance.covers(self.cache.in_use() + more + growth) {
+        if self.budget.quota.covers(self.cache.in_use() + more + growth) {
             return None;
         }
         self.update_share(more + growth);
@@ -144,7 +144,7 @@ impl RingMemory<'_> {
     /// Makes a sample visible to readers. Returns its sequence number.
     #[inline(always)]
     pub(crate) fn commit(&mut self, sample: Prepared<'_>, scratch: &Scratch, hot: &HotCell) -> error::Result<u64> {
-        let hold = &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk);
+        let hold = &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk);
         sample.commit(self.cache, self.writer, scratch, hot.head(), hot.ring(), hold)
     }
 
@@ -152,19 +152,20 @@ impl RingMemory<'_> {
     #[inline]
     pub(crate) fn retire_surplus(&mut self) {
         self.writer
-            .retire_surplus(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
+            .retire_surplus(self.cache, &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk));
     }
 
     /// Retires all samples. The caller has checked that no reader needs them.
     #[inline]
     pub(crate) fn retire_all(&mut self) {
-        self.writer.retire_all(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
+        self.writer
+            .retire_all(self.cache, &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk));
     }
 
     /// After the sample was sent: gives back the memory that the data writer may not or need not keep.
     /// `deepest` is the largest history depth among the readers just before the sample was sent.
     #[inline(never)]
-    pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
+    pub(crate) fn trim(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
         self.samples().warn_of_evicted_history();
         if self.samples().history_can_expire() && self.cache.in_use() > KEEP {
@@ -175,8 +176,9 @@ impl RingMemory<'_> {
         if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
         }
-        let is_surplus =
-            self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.samples().firm() == 0;
+        let is_surplus = self.cache.in_use() > self.budget.share()
+            && self.readers.deepest() == 0
+            && self.samples().guaranteed() == 0;
         if is_surplus {
             // There is no reader and no promised sample. A reader that joins later starts after the newest sample.
             self.retire_all();
@@ -192,7 +194,7 @@ impl RingMemory<'_> {
         }
         self.cache.shrink(spare);
         self.cache.tidy(mono_ns());
-        self.budget.allowance.limit_grant(self.cache.bytes() + STEP);
+        self.budget.quota.limit_grant(self.cache.bytes() + MAX_GRANT_BYTES);
         self.report_growth();
     }
 
@@ -203,7 +205,7 @@ impl RingMemory<'_> {
         let is_pinned = self.facts.has_history() && has_small_samples(self.writer);
         let registry = self.context.registry();
         if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(shares::is_tight) {
-            self.readers.refresh_if_moved(registry, self.info);
+            self.readers.refresh_if_changed(registry, self.info);
             self.facts.history = 0;
             *self.budget = Budget::default();
             self.admit(|_| 0);
@@ -224,14 +226,14 @@ impl RingMemory<'_> {
     /// of space.
     fn report_growth(&mut self) {
         let (registry, owned) = (self.context.registry(), self.cache.bytes());
-        if owned <= self.budget.reported + STEP {
+        if owned <= self.budget.reported + MAX_GRANT_BYTES {
             self.budget.reported = self.budget.reported.min(owned);
             return;
         }
         self.budget.reported = owned;
-        let Some(found) = registry.dir().space() else { return };
-        self.cache.limit_idle(shares::idle_limit(found));
-        if shares::is_tight(found) {
+        let Some(space) = registry.dir().space() else { return };
+        self.cache.limit_idle(shares::idle_limit(space));
+        if shares::is_tight(space) {
             registry.shortage().report();
         }
     }
@@ -246,7 +248,7 @@ impl RingMemory<'_> {
 
     #[inline]
     fn is_granted(&self, more: &impl Fn(&Writer) -> u64) -> bool {
-        self.budget.allowance.covers(self.cache.in_use() + more(self.writer)) && !self.has_news_of_a_shortage()
+        self.budget.quota.covers(self.cache.in_use() + more(self.writer)) && !self.has_new_shortage()
     }
 
     #[inline(never)]
@@ -273,10 +275,10 @@ impl RingMemory<'_> {
         if !self.facts.has_history() || self.facts.keeps_all || !is_pinned || !grows {
             return;
         }
-        let Some(found) = self.context.registry().dir().space() else { return };
+        let Some(space) = self.context.registry().dir().space() else { return };
         // The cache also has spare blocks, and those of a key table.
         let pinned = self.cache.unoffered_bytes().min(self.writer.kept_bytes()) + self.writer.region_bytes();
-        let excess = self.context.excess_of_pinned(shares::limit_of_history, found, pinned, pinned + more);
+        let excess = self.context.excess_of_pinned(shares::limit_of_history, space, pinned, pinned + more);
         if excess == 0 {
             return;
         }
@@ -294,13 +296,13 @@ impl RingMemory<'_> {
     #[cold]
     fn drop_expendable(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
         let kept = self.writer.kept();
-        let Some(queued) = self.readers.firm_depth().filter(|queued| *queued < kept) else { return false };
-        let Some(found) = self.context.registry().dir().space().filter(|_| !self.is_awaited()) else { return false };
+        let Some(queued) = self.readers.non_expendable_depth().filter(|queued| *queued < kept) else { return false };
+        let Some(space) = self.context.registry().dir().space().filter(|_| !self.is_awaited()) else { return false };
         let needed = self.cache.in_use() + more(self.writer);
-        let mut excess = needed.saturating_sub(shares::limit_of_expendable(found));
+        let mut excess = needed.saturating_sub(shares::limit_of_expendable(space));
         if (self.size as u64) < LARGE && has_small_samples(self.writer) {
             let limit = shares::limit_of_small_expendable;
-            excess = excess.max(self.context.excess_of_pinned(limit, found, self.cache.bytes(), needed));
+            excess = excess.max(self.context.excess_of_pinned(limit, space, self.cache.bytes(), needed));
         }
         if excess == 0 {
             return false;
@@ -321,8 +323,8 @@ impl RingMemory<'_> {
     }
 
     #[inline]
-    fn has_news_of_a_shortage(&self) -> bool {
-        self.cache.bytes() > KEEP && self.budget.allowance.is_outdated(self.context)
+    fn has_new_shortage(&self) -> bool {
+        self.cache.bytes() > KEEP && self.budget.quota.is_outdated(self.context)
     }
 
     /// Asks the file system how much is free, before the data writer takes `more` bytes.
@@ -330,42 +332,37 @@ impl RingMemory<'_> {
     fn update_share(&mut self, more: u64) {
         let registry = self.context.registry();
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
-        if needed > STEP && !self.facts.has_history() {
+        if needed > MAX_GRANT_BYTES && !self.facts.has_history() {
             // The data writer may be idle after this burst, and then cannot free the blocks itself.
             self.cache.offer_smaller_blocks();
         }
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
         let grows_in_flight =
-            owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.samples().firm();
-        let at_stake = self.rank_at_stake();
-        if self.budget.allowance.has_refused(needed, at_stake) && !self.has_news_of_a_shortage() && !grows_in_flight {
+            owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.samples().guaranteed();
+        let at_risk = self.rank_at_risk();
+        if self.budget.quota.was_denied(needed, at_risk) && !self.has_new_shortage() && !grows_in_flight {
             return;
         }
-        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.samples().firm().max(1);
+        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.samples().guaranteed().max(1);
         if needed > KEEP && (has_backlog || self.writer.in_limbo() > 0) {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
         let rule = share_rule(self.writer, self.size, self.is_awaited());
-        let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
+        let ceiling = &|space| ceiling(self.context, space, self.writer, self.size, more, needed);
         let ring_of = Some(self.info.slot);
-        self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, at_stake, ring_of });
+        self.budget.quota.refresh(self.context, &Growth { owned, needed, rule, ceiling, at_risk, ring_of });
     }
 
     /// The rank of the oldest sample, if a larger share could save it.
-    fn rank_at_stake(&self) -> Option<Rank> {
+    fn rank_at_risk(&self) -> Option<Rank> {
         let (registry, bit, kept) = (self.context.registry(), self.info.bit(), self.writer.kept());
         let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, bit) > 1;
         if !has_queue || kept == 0 {
             return None;
         }
-        let rank = self.readers.rank_of_oldest(
-            registry,
-            bit,
-            self.writer,
-            self.facts,
-            self.budget.allowance.file_system_bytes(),
-        );
+        let rank =
+            self.readers.rank_of_oldest(registry, bit, self.writer, self.facts, self.budget.quota.file_system_bytes());
         // A history stays beyond the share anyway, so it takes no more from others than expendable samples do.
         let is_history = self.facts.has_history() && kept <= self.facts.history as usize;
         let is_queued = self.is_awaited() || rank >= Some(Rank::Queued);
@@ -406,8 +403,8 @@ impl RingMemory<'_> {
         attempt: impl Fn(&mut Writer, &mut Cache) -> Result<T, AllocError>,
     ) -> Result<T, AllocError> {
         let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
-        let mut search = self.context.room_for(size);
-        while is_full(&outcome) && search.make_room() {
+        let mut reclaimer = self.context.reclaimer_for(size);
+        while is_full(&outcome) && reclaimer.make_room() {
             self.reclaim();
             outcome = attempt(self.writer, self.cache);
         }
@@ -429,13 +426,13 @@ impl RingMemory<'_> {
             .registry()
             .dir()
             .space()
-            .is_none_or(|found| size <= found.free + self.cache.bytes() - self.writer.limbo_bytes())
+            .is_none_or(|space| size <= space.free + self.cache.bytes() - self.writer.limbo_bytes())
     }
 
     /// Frees the chunks that readers no longer hold.
     #[inline(always)]
     pub(crate) fn reclaim(&mut self) {
-        self.writer.reclaim(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
+        self.writer.reclaim(self.cache, &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk));
     }
 
     fn samples(&mut self) -> KeptSamples<'_> {
@@ -472,14 +469,14 @@ fn has_small_samples(writer: &Writer) -> bool {
 /// How many bytes a ring may use, so that its slots and small samples stay within their
 /// [limit](shares::limit_of_pinned). The ring needs `needed` bytes, of which `more` are for its next sample of `size`
 /// bytes. `u64::MAX` if that is within the limit.
-pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: usize, more: u64, needed: u64) -> u64 {
-    if !shares::is_tight(found) || needed <= MIN_QUEUE_BYTES + size as u64 {
+pub(crate) fn ceiling(context: &Context, space: Space, writer: &Writer, size: usize, more: u64, needed: u64) -> u64 {
+    if !shares::is_tight(space) || needed <= MIN_QUEUE_BYTES + size as u64 {
         return u64::MAX;
     }
     let small_chunks = writer.chunks().flatten().map(|block| block.len).filter(|len| *len < LARGE);
     let owned = writer.region_bytes() + small_chunks.sum::<u64>();
     let pinned = if (size as u64) < LARGE { owned + more } else { owned };
-    match context.excess_of_pinned(shares::limit_of_pinned, found, owned, pinned) {
+    match context.excess_of_pinned(shares::limit_of_pinned, space, owned, pinned) {
         0 => u64::MAX,
         excess => needed.saturating_sub(excess),
     }

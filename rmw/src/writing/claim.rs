@@ -8,7 +8,7 @@ use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::ring::Writer;
 use shoal_shm::segment::DomainDir;
 
-use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
+use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
 
 /// The samples from number `first` on, within a budget. Beyond the budget, the newest ones stay.
 #[derive(Clone, Copy)]
@@ -22,31 +22,26 @@ pub(super) struct Claim {
 
 #[derive(Clone, Copy)]
 struct MaxBytes {
-    least: u64,
+    min: u64,
     /// The limit follows the data writer's share of memory up to these bytes.
-    most: u64,
+    max: u64,
 }
 
 impl Claim {
     /// The first samples of a publisher, for a reader that is about to subscribe.
     pub(super) const FIRST_SAMPLES: Claim =
-        Claim { first: 1, min_samples: 0, max_samples: 4096, max_bytes: MaxBytes { least: 32 << 20, most: 32 << 20 } };
+        Claim { first: 1, min_samples: 0, max_samples: 4096, max_bytes: MaxBytes { min: 32 << 20, max: 32 << 20 } };
 
     /// The samples that a reader of this depth has not filtered yet. A stopped process must not cost the whole share.
     pub(super) fn unfiltered(depth: u32) -> Claim {
-        let max_bytes = MaxBytes { least: 8 << 20, most: 256 << 20 };
+        let max_bytes = MaxBytes { min: 8 << 20, max: 256 << 20 };
         Claim { first: 1, min_samples: depth.saturating_add(3), max_samples: KEEP_ALL_DEPTH, max_bytes }
     }
 
     /// The samples that have not arrived on another computer. They can be sent again after a link was down.
     pub(super) fn in_transit(dir: &DomainDir) -> Claim {
         let bytes = dir.space().map_or(u64::MAX, |space| space.free / 16).min(64 << 20);
-        Claim {
-            first: 1,
-            min_samples: 0,
-            max_samples: KEEP_ALL_DEPTH,
-            max_bytes: MaxBytes { least: bytes, most: bytes },
-        }
+        Claim { first: 1, min_samples: 0, max_samples: KEEP_ALL_DEPTH, max_bytes: MaxBytes { min: bytes, max: bytes } }
     }
 
     /// The same claim, from a later sample on.
@@ -61,8 +56,8 @@ impl Claim {
             min_samples: self.min_samples.max(other.min_samples),
             max_samples: self.max_samples.max(other.max_samples),
             max_bytes: MaxBytes {
-                least: self.max_bytes.least.max(other.max_bytes.least),
-                most: self.max_bytes.most.max(other.max_bytes.most),
+                min: self.max_bytes.min.max(other.max_bytes.min),
+                max: self.max_bytes.max.max(other.max_bytes.max),
             },
         }
     }
@@ -77,14 +72,14 @@ impl Claim {
     }
 
     fn samples_after(&self, head: u64, mean_size: u64, share: u64) -> u32 {
-        let max_bytes = (share / 32).clamp(self.max_bytes.least, self.max_bytes.most);
+        let max_bytes = (share / 32).clamp(self.max_bytes.min, self.max_bytes.max);
         let affordable = (max_bytes / mean_size.max(1)).max(self.min_samples.into());
         (head + 2).saturating_sub(self.first).min(affordable).min(self.max_samples.into()) as u32
     }
 }
 
 /// For how many nanoseconds a data writer expects a remote reader back whose process has ended.
-const SUCCESSOR_PATIENCE: u64 = 60_000_000_000;
+const SUCCESSOR_TIMEOUT: u64 = 60_000_000_000;
 
 /// By what a data writer recognizes a reader that it expects.
 #[derive(Clone, Copy)]
@@ -109,11 +104,11 @@ pub(super) struct ExpectedReaders(Vec<Expected>);
 
 impl ExpectedReaders {
     pub(super) fn add(&mut self, identity: Identity, claim: Claim) {
-        let patience = match identity {
-            Identity::Follower(_) => FOLLOWER_PATIENCE,
-            Identity::Remote(_) => SUCCESSOR_PATIENCE,
+        let timeout = match identity {
+            Identity::Follower(_) => FOLLOWER_TIMEOUT,
+            Identity::Remote(_) => SUCCESSOR_TIMEOUT,
         };
-        self.0.push(Expected { identity, claim, until: mono_ns() + patience });
+        self.0.push(Expected { identity, claim, until: mono_ns() + timeout });
     }
 
     /// Forgets the readers that are overdue, or have joined and so have their own claims.

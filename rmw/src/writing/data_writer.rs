@@ -29,9 +29,9 @@ use crate::values::messages::{Outgoing, Stamp};
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, RingMemory};
-use crate::writing::inviter::Inviter;
 use crate::writing::key_table::KeyTable;
-use crate::writing::lent::{Lent, PublisherLoans};
+use crate::writing::loan::{LoanedBuffer, PublisherLoans};
+use crate::writing::read_ahead::Inviter;
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{grow_for, no_memory, stride_for, Prepared, Sample, Scratch};
 use crate::writing::window::WindowRules;
@@ -121,7 +121,7 @@ enum Content<'a> {
     InScratch(&'a dyn Outgoing),
     /// A chunk on loan, the offset at which the user's message begins in it, and a function that works like
     /// [`Outgoing::stamped`].
-    OnLoan(Lent, u16, &'a dyn Fn(Stamp)),
+    OnLoan(LoanedBuffer, u16, &'a dyn Fn(Stamp)),
     /// An attachment, with or without its message.
     Attached(&'a Attached<'a>),
 }
@@ -234,7 +234,7 @@ impl DataWriter {
         if state.finished {
             return Err(Error::Finished);
         }
-        state.readers.refresh_if_moved(self.context.registry(), &self.info);
+        state.readers.refresh_if_changed(self.context.registry(), &self.info);
         if self.info.is_lossless() && !state.rules.is_on_disk {
             self.wait_for_lossless(state, size, content)?;
         }
@@ -357,7 +357,7 @@ impl DataWriter {
                 Sample::of(message, size).copy(reserved, &mut state.cache, &mut state.writer, &state.scratch)
             }
             Content::Message(message) => {
-                adaptive_spin::note_copy(size);
+                adaptive_spin::record_copy(size);
                 let reserved = self.memory(state, size).reserve().map_err(|source| no_memory(size, source))?;
                 let WriterState { cache, writer, scratch, readers, .. } = state;
                 let Some(chunk) = reserved.chunk().filter(|_| size >= MIN_ARRAY_BYTES) else {
@@ -371,8 +371,8 @@ impl DataWriter {
                 let (mut memory, SendState { scratch, .. }) = self.split(state, size);
                 sample.prepare(&mut memory, scratch)
             }
-            Content::OnLoan(lent, skip, stamped) => {
-                let mut reserved = state.loans.end(lent).ok_or_else(|| lent.error())?;
+            Content::OnLoan(buffer, skip, stamped) => {
+                let mut reserved = state.loans.end(buffer).ok_or_else(|| buffer.error())?;
                 reserved.begin_at(skip);
                 reserved.shrink(size);
                 Ok(Prepared::on_loan(reserved, stamped))
@@ -390,7 +390,7 @@ impl DataWriter {
         if let Some(window) = rules.queue_window {
             facts.kind = SampleKind::Items(writer.head() - *acknowledged);
             readers.decide_wanted(&facts, 1);
-            let window = WindowRules { least: backlog.max(window as u32), ..WindowRules::default() };
+            let window = WindowRules { min_samples: backlog.max(window as u32), ..WindowRules::default() };
             *decided = Decisions { generation: None, window, has_hooks: true };
             return;
         }
@@ -407,7 +407,7 @@ impl DataWriter {
         *decided = Decisions {
             generation: readers.generation_if_steady().filter(|_| is_steady),
             window: WindowRules {
-                least: limit(without_readers),
+                min_samples: limit(without_readers),
                 has_history: facts.history > 0 && !rules.is_on_disk,
                 reuses_chunk: without_readers == 1 && facts.history == 0,
             },
@@ -421,7 +421,7 @@ impl DataWriter {
             return false;
         }
         let (registry, readers) = (self.context.registry(), &mut self.state.lock_to_run().readers);
-        readers.refresh_if_moved(registry, &self.info);
+        readers.refresh_if_changed(registry, &self.info);
         readers.any_with(registry, has_property)
     }
 
@@ -440,7 +440,7 @@ impl DataWriter {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         if !std::mem::replace(&mut state.finished, true) {
-            self.context.note_awaited_endpoint();
+            self.context.record_awaited_endpoint();
             how(registry.own(self.info.slot));
             crash_point!("stream.finished");
             state.readers.notify(registry, &self.info, state.writer.head());

@@ -8,7 +8,7 @@ use shoal_shm::arena::Cache;
 use shoal_shm::ring::Writer;
 
 use crate::domain::context::Context;
-use crate::domain::losses::make_larger;
+use crate::domain::losses::advice_to_enlarge;
 use crate::values::clock::mono_ns;
 use crate::writing::readers::{Readers, WriterInfo};
 
@@ -30,8 +30,8 @@ impl KeptSamples<'_> {
     /// whether a sample was dropped.
     pub(super) fn drop_oldest(&mut self, newest: usize) -> bool {
         let is_expired = self.has_expired_history();
-        let firm = if is_expired { 0 } else { self.firm() };
-        if self.writer.kept() <= firm.max(newest) {
+        let guaranteed = if is_expired { 0 } else { self.guaranteed() };
+        if self.writer.kept() <= guaranteed.max(newest) {
             return false;
         }
         if !is_expired
@@ -39,7 +39,7 @@ impl KeptSamples<'_> {
             && self.readers.any_lossy()
         {
             count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
-            if self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept()) {
+            if self.readers.non_expendable_depth().is_some_and(|depth| depth < self.writer.kept()) {
                 self.warnings.drops_backlog(self.context, self.info.slot, self.writer.kept(), self.cache.in_use());
             }
         }
@@ -60,7 +60,7 @@ impl KeptSamples<'_> {
 
     fn retire_oldest(&mut self) {
         self.writer
-            .retire_oldest(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
+            .retire_oldest(self.cache, &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk));
     }
 
     /// Evictors take the oldest samples of a history first.
@@ -95,14 +95,14 @@ impl KeptSamples<'_> {
     }
 
     /// How many of the newest samples stay beyond the share: the history, and the promised ones.
-    pub(super) fn firm(&mut self) -> usize {
+    pub(super) fn guaranteed(&mut self) -> usize {
         self.kept_at_least(Rank::History)
     }
 
     /// How many of the newest samples have this rank or a higher one, apart from the queues of readers.
     fn kept_at_least(&mut self, rank: Rank) -> usize {
         let head = self.writer.head();
-        let unread = head.saturating_sub(self.readers.least_read(self.context, self.info, head));
+        let unread = head.saturating_sub(self.readers.min_acknowledged(self.context, self.info, head));
         let slowest = ReaderFacts { unread, is_lossless: true, ..ReaderFacts::default() };
         if let SampleKind::Items(unacknowledged) = &mut self.facts.kind {
             *unacknowledged = head - self.acknowledged;
@@ -156,7 +156,7 @@ impl Warnings {
 fn warn(context: &Context, publisher: SlotId, what: &str) {
     let registry = context.registry();
     if let Some(own) = registry.graph().detail(publisher) {
-        let line = format!("a publisher of {} {what}, or {}", own.name, make_larger(registry.dir()));
+        let line = format!("a publisher of {} {what}, or {}", own.name, advice_to_enlarge(registry.dir()));
         context.loss_log().warn_later(line);
     }
 }

@@ -23,7 +23,7 @@ use crate::domain::context::Context;
 use crate::domain::extensions::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
 use crate::domain::memory::shares;
 use crate::values::messages::Encapsulation;
-use crate::writing::allowance::{Allowance, Growth};
+use crate::writing::quota::{Growth, Quota};
 
 /// The bytes before the body of a copy, which hold its sequence number.
 const PREFIX: usize = size_of::<u64>();
@@ -88,7 +88,7 @@ pub(crate) struct KeyTable {
     /// The bytes of all rings with their chunks, and of the chunks alone.
     bytes: u64,
     chunk_bytes: u64,
-    allowance: Allowance,
+    quota: Quota,
     /// The sample that is being sent: first with its encapsulation header, and then with its sequence number.
     copy: Vec<u8>,
 }
@@ -119,7 +119,7 @@ impl KeyTable {
             drops: Drops::default(),
             bytes: 0,
             chunk_bytes: 0,
-            allowance: Allowance::default(),
+            quota: Quota::default(),
             copy: Vec::new(),
         })
     }
@@ -242,14 +242,14 @@ impl KeyTable {
         let is_small = (self.copy.len() as u64) < LARGE;
         // The last quarter is left to the publisher's ring.
         let rule: fn(Space, u64) -> u64 = if is_small {
-            |found, owned| shares::share_of_small(found, owned) / 4 * 3
+            |space, owned| shares::share_of_small(space, owned) / 4 * 3
         } else {
-            |found, owned| shares::share(found, owned) / 4 * 3
+            |space, owned| shares::share(space, owned) / 4 * 3
         };
-        let ceiling = &|found| {
-            let is_limited = if is_small { shares::is_tight(found) } else { shares::is_short(found) };
+        let ceiling = &|space| {
+            let is_limited = if is_small { shares::is_tight(space) } else { shares::is_short(space) };
             let excess = if is_limited {
-                memory.context.excess_of_pinned(shares::limit_of_pinned, found, owned, needed)
+                memory.context.excess_of_pinned(shares::limit_of_pinned, space, owned, needed)
             } else {
                 0
             };
@@ -259,9 +259,9 @@ impl KeyTable {
             u64::MAX
         };
         needed
-            <= self.allowance.share_for(
+            <= self.quota.share_for(
                 memory.context,
-                &Growth { owned, needed, rule, ceiling, at_stake: Some(Rank::Queued), ring_of: None },
+                &Growth { owned, needed, rule, ceiling, at_risk: Some(Rank::Queued), ring_of: None },
             )
     }
 
@@ -269,9 +269,9 @@ impl KeyTable {
         let entry = &mut self.entries[index];
         let (bytes, chunk_bytes) = (entry.bytes(), entry.ring.kept_bytes());
         let context = memory.context;
-        let mut search = context.room_for(self.copy.len() as u64);
+        let mut reclaimer = context.reclaimer_for(self.copy.len() as u64);
         let mut written = append(&self.table, index, &mut entry.ring, meta, &self.copy, memory);
-        while matches!(written, Err(AllocError::NoSpace { .. })) && search.make_room() {
+        while matches!(written, Err(AllocError::NoSpace { .. })) && reclaimer.make_room() {
             written = append(&self.table, index, &mut entry.ring, meta, &self.copy, memory);
         }
         self.bytes += entry.bytes() - bytes;

@@ -1,15 +1,15 @@
 //! Writing: rings, the matched readers, how far those have read, and waiting for slow readers.
 
-pub(crate) mod allowance;
 pub(crate) mod attached;
 pub(crate) mod back_pressure;
 mod budget;
 mod claim;
 pub(crate) mod data_writer;
-mod inviter;
 mod kept_samples;
 mod key_table;
-pub(crate) mod lent;
+pub(crate) mod loan;
+pub(crate) mod quota;
+mod read_ahead;
 pub(crate) mod readers;
 pub(crate) mod responses;
 pub(crate) mod sample;

@@ -13,12 +13,12 @@ use shoal_shm::credit::read_by;
 use shoal_shm::ring::Writer;
 use shoal_shm::unread::{self, Recheck};
 
-use crate::domain::callbacks::on_send::names_to_ring;
+use crate::domain::callbacks::on_send::doorbells_to_ring;
 use crate::domain::context::Context;
 use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::{arrived_key, class_bit, is_drained, released_key};
-use crate::values::lists::leave_room;
+use crate::values::lists::reserve_spare;
 use crate::values::messages::AudienceMember;
 use crate::writing::claim::{Claim, ExpectedReaders, Identity};
 
@@ -100,8 +100,9 @@ impl MatchedReader {
 
     fn acknowledged(&mut self, context: &Context, key: u64) -> Option<u64> {
         let registry = context.registry();
-        let said = read_by(&self.views.memory(context.peers()), registry.slot_words().cell(self.cell).ack_table(), key);
-        registry.graph().slot_state(self.slot).map(|_| said.unwrap_or(0).max(self.start))
+        let reported =
+            read_by(&self.views.memory(context.peers()), registry.slot_words().cell(self.cell).ack_table(), key);
+        registry.graph().slot_state(self.slot).map(|_| reported.unwrap_or(0).max(self.start))
     }
 
     /// How many samples the reader claims, including the next one of `size` bytes.
@@ -125,7 +126,7 @@ pub(crate) struct Readers {
     /// Readers for which the publisher has waited in vain, and which have not caught up since.
     given_up: Vec<SlotId>,
     /// What every reliable KEEP_ALL reader had read when the data writer last checked their acknowledgements.
-    known_read: u64,
+    known_acknowledged: u64,
     /// The last sample after whose commit the data writer checked for new readers.
     checked_after: u64,
     /// The previous list, sorted by slot, while a new list is made. At other times it is empty, and is kept only for
@@ -144,7 +145,7 @@ pub(crate) struct Readers {
 impl Readers {
     /// Scans the registry again if the readers of the topic have changed since the last scan.
     #[inline(always)]
-    pub(crate) fn refresh_if_moved(&mut self, registry: &Registry, info: &WriterInfo) {
+    pub(crate) fn refresh_if_changed(&mut self, registry: &Registry, info: &WriterInfo) {
         // The generation is read first, so that the next call sees a change that happens during the scan.
         let now = registry.graph().readers_generation(info.channel.topic);
         self.refresh(registry, info, now);
@@ -191,10 +192,10 @@ impl Readers {
         });
         self.list.sort_unstable_by_key(|reader| reader.context);
         self.deepest = self.list.iter().map(|reader| reader.depth).max().unwrap_or(0);
-        self.known_read = 0;
+        self.known_acknowledged = 0;
         self.given_up.retain(|slot| self.list.iter().any(|reader| reader.slot == *slot));
         self.expect_successors(registry);
-        leave_room(&mut self.list, &mut self.earlier);
+        reserve_spare(&mut self.list, &mut self.earlier);
     }
 
     /// The entry of a matched reader. A reader that was in the list before keeps its start and its mappings.
@@ -354,7 +355,7 @@ impl Readers {
     }
 
     /// The largest depth of the readers whose samples are not expendable; at least one. `None`: no reader's are.
-    pub(crate) fn firm_depth(&self) -> Option<usize> {
+    pub(crate) fn non_expendable_depth(&self) -> Option<usize> {
         self.list.iter().find(|reader| reader.facts.rank == Rank::Expendable)?;
         let others = self.list.iter().filter(|reader| reader.facts.rank != Rank::Expendable);
         Some(others.map(|reader| reader.facts.depth as usize).max().unwrap_or(1))
@@ -362,12 +363,13 @@ impl Readers {
 
     /// A sample up to which every reliable KEEP_ALL reader has read. The readers' tables are read only if the last
     /// result was below `enough`.
-    pub(crate) fn least_read(&mut self, context: &Context, info: &WriterInfo, enough: u64) -> u64 {
-        if self.known_read < enough {
+    pub(crate) fn min_acknowledged(&mut self, context: &Context, info: &WriterInfo, enough: u64) -> u64 {
+        if self.known_acknowledged < enough {
             let lossless = self.list.iter_mut().filter(|reader| reader.lossless);
-            self.known_read = lossless.filter_map(|reader| reader.released(context, info)).min().unwrap_or(u64::MAX);
+            self.known_acknowledged =
+                lossless.filter_map(|reader| reader.released(context, info)).min().unwrap_or(u64::MAX);
         }
-        self.known_read
+        self.known_acknowledged
     }
 
     /// The readers that may not miss a sample.
@@ -385,9 +387,9 @@ impl Readers {
         self.list.iter().any(|reader| !reader.lossless)
     }
 
-    /// The last result of [`least_read`](Self::least_read).
-    pub(crate) fn known_read(&self) -> u64 {
-        self.known_read
+    /// The last result of [`min_acknowledged`](Self::min_acknowledged).
+    pub(crate) fn known_acknowledged(&self) -> u64 {
+        self.known_acknowledged
     }
 
     /// Checks the readers that want the publisher to wait. Returns the lowest sequence number that one of them has to
@@ -522,7 +524,7 @@ impl Readers {
 
     /// Marks the data writer's class as pending with each reader, and wakes the threads that wait for those readers.
     /// For readers of its own context, the sending thread runs the callbacks itself: see
-    /// [`CallsBack`](crate::domain::callbacks::on_send::CallsBack).
+    /// [`CallbackGuard`](crate::domain::callbacks::on_send::CallbackGuard).
     #[inline(always)]
     fn announce(&self, registry: &Registry, bit: u64) {
         let words = registry.slot_words();
@@ -531,12 +533,12 @@ impl Readers {
         }
         crash_point!("publish.marked");
         let waker = registry.waker();
-        let mut names = 0;
+        let mut doorbells = 0;
         for (index, reader) in self.list.iter().enumerate() {
-            names |= names_to_ring(registry, waker, reader.slot, words.cell(reader.cell));
+            doorbells |= doorbells_to_ring(registry, waker, reader.slot, words.cell(reader.cell));
             // The list is sorted by context, and each doorbell is rung once.
             if self.list.get(index + 1).is_none_or(|next| next.context != reader.context) {
-                waker.wake_mask(reader.context, std::mem::take(&mut names));
+                waker.wake_mask(reader.context, std::mem::take(&mut doorbells));
             }
         }
     }
@@ -545,8 +547,8 @@ impl Readers {
     /// own user. New readers are found first, because a reader that is not in the list yet may already be reading
     /// history.
     #[inline]
-    pub(crate) fn hold(&mut self, registry: &Registry, info: &WriterInfo, chunk: u64) -> bool {
-        self.refresh_if_moved(registry, info);
+    pub(crate) fn is_held(&mut self, registry: &Registry, info: &WriterInfo, chunk: u64) -> bool {
+        self.refresh_if_changed(registry, info);
         let mut checked = None;
         let by_reader = self.list.iter().any(|reader| {
             let again = checked == Some(reader.context);

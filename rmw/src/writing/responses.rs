@@ -13,7 +13,7 @@ use shoal_shm::sync::AtomicU64;
 use shoal_shm::timeline::Step;
 use shoal_shm::unread;
 
-use crate::domain::callbacks::on_send::names_to_ring;
+use crate::domain::callbacks::on_send::doorbells_to_ring;
 use crate::domain::context::Context;
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::memory::shares::MIN_QUEUE_BYTES;
@@ -22,9 +22,9 @@ use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained, wants
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 use crate::values::messages::{Outgoing, Related};
-use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::budget::{ceiling, share_rule};
 use crate::writing::kept_samples::count_drop_of_oldest;
+use crate::writing::quota::{Growth, Quota};
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
 
 /// The response rings of one service.
@@ -48,7 +48,7 @@ type ClientKey = u128;
 struct ClientRing {
     client: SlotId,
     ring: Option<(usize, Writer)>,
-    allowance: Allowance,
+    quota: Quota,
 }
 
 impl Responses {
@@ -85,7 +85,7 @@ impl Responses {
         // locates the ring.
         let (descriptor, hold) = (AtomicU64::new(0), &mut |chunk| registry.hazard_scan().hazard_held_by_any(chunk));
         self.closing.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
-        self.clients.insert(client, ClientRing { client: slot, ring: None, allowance: Allowance::default() });
+        self.clients.insert(client, ClientRing { client: slot, ring: None, quota: Quota::default() });
     }
 
     fn forget(&mut self, client: ClientKey) {
@@ -121,19 +121,19 @@ impl Responses {
         let sample = Sample { message, size, related: Related::Request(sequence) };
         let mut written = self.write(context, client, slot, &sample);
         if is_full(&written) {
-            let mut search = context.room_for(size as u64 + self.growth_for(client));
-            while is_full(&written) && search.make_room() {
+            let mut reclaimer = context.reclaimer_for(size as u64 + self.growth_for(client));
+            while is_full(&written) && reclaimer.make_room() {
                 written = self.write(context, client, slot, &sample);
             }
         }
         written?;
-        adaptive_spin::note_copy(size);
+        adaptive_spin::record_copy(size);
         unread::mark_after_commit(cell.pending(), class_bit(self.service));
         if let Some(ClientRing { ring: Some((_, writer)), .. }) = self.clients.get_mut(&client) {
             writer.offer(&self.cache, Route { sender: self.service.word(), addressee: slot.word() }, |_| false);
         }
         let waker = registry.waker();
-        waker.wake_mask(cell.owner().0, names_to_ring(registry, waker, slot, cell));
+        waker.wake_mask(cell.owner().0, doorbells_to_ring(registry, waker, slot, cell));
         if self.cache.bytes() > KEEP {
             self.cache.tidy(mono_ns());
         }
@@ -169,7 +169,7 @@ impl Responses {
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);
         if !drained && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
-            let share = share_of(context, &mut known.allowance, writer, sample.size);
+            let share = share_of(context, &mut known.quota, writer, sample.size);
             while needed_for(writer, sample.size) > share && writer.kept() > 1 {
                 count_drop_of_oldest(registry, self.service, writer, &self.cache);
                 writer.retire_oldest(&mut self.cache, hold);
@@ -242,10 +242,10 @@ fn needed_for(writer: &Writer, size: usize) -> u64 {
 }
 
 /// How many bytes the unread responses to one client may take.
-fn share_of(context: &Context, allowance: &mut Allowance, writer: &Writer, size: usize) -> u64 {
+fn share_of(context: &Context, quota: &mut Quota, writer: &Writer, size: usize) -> u64 {
     let owned = writer.kept_bytes() + writer.region_bytes();
     let needed = needed_for(writer, size);
-    let ceiling = &|found| ceiling(context, found, writer, size, needed - owned, needed);
+    let ceiling = &|space| ceiling(context, space, writer, size, needed - owned, needed);
     let rule = share_rule(writer, size, true);
-    allowance.share_for(context, &Growth { owned, needed, rule, ceiling, at_stake: Some(Rank::Queued), ring_of: None })
+    quota.share_for(context, &Growth { owned, needed, rule, ceiling, at_risk: Some(Rank::Queued), ring_of: None })
 }

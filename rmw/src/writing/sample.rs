@@ -8,7 +8,7 @@ use shoal_shm::arena::{AllocError, Cache};
 use shoal_shm::ring::{Reservation, SlotMeta, Writer, HEADER, MAX_STRIDE};
 use shoal_shm::sync::AtomicU64;
 
-use crate::journal::format::Head;
+use crate::journal::format::RecordHead;
 use crate::journal::writer::{Undo, Writer as Journal};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
@@ -60,7 +60,7 @@ impl<'a> Sample<'a> {
     ) -> Result<Prepared<'a>> {
         let written = match reserved.body(cache) {
             Some(mut chunk) => write_exactly(self.message, &mut chunk),
-            None => write_exactly(self.message, room(scratch, self.size)),
+            None => write_exactly(self.message, scratch_of_size(scratch, self.size)),
         };
         if let Err(error) = written {
             writer.abandon(cache, reserved);
@@ -142,11 +142,11 @@ pub(crate) fn grow_for(scratch: &mut Scratch, size: usize, slot_size: usize) {
         // A shorter message may follow in a real-time loop, which must not allocate.
         scratch.reserve_exact(INLINE_MAX - scratch.len());
     }
-    room(scratch, if size > slot_size && size <= INLINE_MAX { INLINE_MAX } else { slot_size });
+    scratch_of_size(scratch, if size > slot_size && size <= INLINE_MAX { INLINE_MAX } else { slot_size });
 }
 
 #[inline]
-fn room(scratch: &mut Scratch, size: usize) -> &mut [u8] {
+fn scratch_of_size(scratch: &mut Scratch, size: usize) -> &mut [u8] {
     if scratch.len() < size {
         scratch.resize(size, 0);
     }
@@ -196,8 +196,8 @@ impl<'a> Prepared<'a> {
         let body = chunk.as_deref().unwrap_or_else(|| scratch.get(..size).unwrap_or_default());
         let SlotMeta { sent_at, source_timestamp, .. } = meta;
         let (size, encapsulation) = (size as u32, self.encapsulation);
-        let undo =
-            journal.append(Head { size, encapsulation, number, source_timestamp, sent_at, body_checksum: 0 }, body)?;
+        let undo = journal
+            .append(RecordHead { size, encapsulation, number, source_timestamp, sent_at, body_checksum: 0 }, body)?;
         self.logged = Some(meta);
         Ok(undo)
     }

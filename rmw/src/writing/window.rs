@@ -12,7 +12,7 @@ use crate::writing::readers::Readers;
 #[derive(Default)]
 pub(super) struct WindowRules {
     /// How many samples stay when all readers have read everything, including the next sample.
-    pub(super) least: u32,
+    pub(super) min_samples: u32,
     /// Late joiners read their history from the ring.
     pub(super) has_history: bool,
     /// A sample that all readers have read may be retired before the next one is written.
@@ -65,7 +65,7 @@ impl WindowRules {
         } else {
             Retire::First
         };
-        Window { samples: unread.max(self.least), retire, deepest: readers.deepest() }
+        Window { samples: unread.max(self.min_samples), retire, deepest: readers.deepest() }
     }
 }
 
@@ -107,7 +107,7 @@ impl Window {
             memory.retire_surplus();
         }
         if memory.budget.is_exceeded_by(memory.cache) {
-            memory.settle(descriptor, self.deepest);
+            memory.trim(descriptor, self.deepest);
         }
     }
 }

@@ -109,7 +109,7 @@ fn who_waits_for_room_in_vain_and_dies_leaves_all_that_it_sent() {
     victim.tell("one more");
     victim.dies();
     let half: Vec<_> = std::iter::from_fn(|| take(&reader)).take(LIMIT as usize / 2 + 10).collect();
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     let bodies = half.into_iter().map(|(body, _)| body).chain(take_all(&reader));
     assert!(bodies.map(|body| number_of(&body)).eq(1..=LIMIT), "each once, in their order");
     scene.is_clean_after_a_look(step);

@@ -48,7 +48,7 @@ fn files_that_nothing_names_go_with_the_dead() {
         let segments = scene.files_of_the_dead().into_iter().filter(|name| name.ends_with(char::is_numeric));
         let segments = segments.filter(|name| !name.contains(".offers"));
         assert_eq!(segments.count(), 1, "{step}: its first segment, and no other");
-        scene.look_for_the_dead();
+        scene.sweep_dead_processes();
         assert_eq!(take_all(&reader), sent, "{step}");
         scene.is_clean_after_a_look(step);
     }

@@ -117,7 +117,7 @@ fn is_never_published(step: &'static str, sent: usize, len: usize) {
     let late = subscription(&scene.node, "/t", latched(10));
     assert_eq!(take_all(&late), Vec::<Vec<u8>>::new(), "{step}: history goes with its publisher");
     assert_eq!(take_all(&early), bodies(1..=sent, len), "{step}: the dead publisher's ring is whole");
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     assert_eq!(take_all(&lazy), bodies(1..=sent, len), "{step}: after the look for the dead");
     assert_eq!(take_all(&early), Vec::<Vec<u8>>::new(), "{step}: nothing comes again");
     let next = publisher(&scene.node, "/t", latched(10));
@@ -155,7 +155,7 @@ fn a_sample_whose_publisher_dies_before_it_rings_is_delivered_once_after_the_nex
             let Audience { scene, prompt, early, lazy, sleeper } = killed_sending(step, 2, len);
             assert_eq!(prompt.has_data(), told, "{step}: marks");
             assert!(sleeper.is_asleep(), "{step}: nobody rang");
-            scene.look_for_the_dead();
+            scene.sweep_dead_processes();
             assert_eq!(sleeper.wakes(), Outcome::Ready, "{step}");
             assert_eq!(take_all(&prompt), bodies(3..=3, len), "{step}");
             assert_eq!(take_all(&early), bodies(1..=3, len), "{step}");
@@ -178,7 +178,7 @@ fn read_around_a_retirement(step: &'static str, first_is_read: bool) -> Vec<Vec<
         }
     });
     assert!(!scene.files_of_the_dead().is_empty(), "{step}: the chunk is in the dead context's memory");
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     let read = take_all(&reader);
     scene.is_clean_after_a_look(step);
     read
@@ -212,7 +212,7 @@ fn a_stream_whose_publisher_dies_before_it_tells_of_its_end_has_ended_and_is_not
             assert_eq!(take_all(&reader).len(), sent);
             sleep_until_told(&scene, &reader)
         });
-        scene.look_for_the_dead();
+        scene.sweep_dead_processes();
         assert_eq!(sleeper.wakes(), Outcome::EndOfStream, "{sent} samples");
         let next = || reader.streams().take_event().expect("the context lives");
         let [of_publisher, of_topic] = [(); 2].map(|()| next().expect("an end"));
@@ -236,7 +236,7 @@ fn a_day_whose_publisher_dies_before_it_tells_of_its_end_has_ended_once_it_is_co
                 assert_eq!(take_all(&reader).len(), sent);
                 sleep_until_told(&scene, &reader)
             });
-            scene.look_for_the_dead();
+            scene.sweep_dead_processes();
             let (day, broken) = (Outcome::EndOfDay, Outcome::Broken);
             assert_eq!(sleeper.wakes(), if ended { day } else { broken }, "{step}: {sent} samples");
             let next = || reader.streams().take_event().expect("the context lives");

@@ -115,7 +115,7 @@ fn the_chunk_of_a_subscription_that_dies_while_it_reads_ahead_is_used_again() {
     send(5);
     let while_stopped = usage(scene.domain);
     victim.into_inner().dies_there();
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     send(20);
     assert!(usage(scene.domain) <= while_stopped, "{step}");
     drop(camera);

@@ -80,7 +80,7 @@ fn who_joins_late_gets_nothing_of_a_publisher_that_is_not_in_the_graph_any_more(
     assert_eq!(take_all(&late), Vec::<Vec<u8>>::new());
     assert_eq!(late.matched_publishers().expect("it lives"), 0);
     // Cleaning up after the publisher does not bring its samples to the late subscription either.
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     assert_eq!(take_all(&late), Vec::<Vec<u8>>::new());
     scene.is_clean_after_a_look(step);
 }

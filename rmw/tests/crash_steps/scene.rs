@@ -58,7 +58,7 @@ impl Scene {
         self.probe.graph().doorbell_of(self.context_of(node)).expect("a doorbell").is_parked()
     }
 
-    pub fn look_for_the_dead(&self) {
+    pub fn sweep_dead_processes(&self) {
         self.probe.sweep_now();
     }
 
@@ -86,7 +86,7 @@ impl Scene {
 
     /// Looks for dead contexts, and then checks that nothing is left of them: no context, no slot, no file.
     pub fn is_clean_after_a_look(&self, step: &str) {
-        self.look_for_the_dead();
+        self.sweep_dead_processes();
         self.is_clean(step);
     }
 

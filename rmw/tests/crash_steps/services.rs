@@ -92,7 +92,7 @@ fn newcomer_gets_no_answer(step: &'static str, others: u8) {
     };
     have_answers(halves.0, 1);
     assert_eq!(responses(&newcomer), NOTHING, "{step}");
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     have_answers(halves.1, 1 + halves.0.len() as u8);
     for client in clients.iter().chain([&newcomer]) {
         assert_eq!(responses(client), NOTHING, "{step}: nothing comes, and nothing comes again");
@@ -134,7 +134,7 @@ fn killed_answering_again(step: &'static str) -> (Scene, Arc<Client>, Sleeper) {
     victim.tell("die");
     victim.dies();
     assert!(sleeper.is_asleep() && !client.has_data(), "{step}: nobody was told");
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     (scene, client, sleeper)
 }
 

@@ -37,7 +37,7 @@ fn the_next_ringer_wakes_whom_a_dead_one_announced_a_ring_to() {
     assert_eq!(sleeper.wakes(), Outcome::Ready);
     let taken = take_all(&reader);
     assert_eq!((taken.len(), &taken[1]), (2, &vec![9]), "the dead one's sample comes first, and both once");
-    scene.look_for_the_dead();
+    scene.sweep_dead_processes();
     assert!(!reader.has_data(), "nothing comes again");
     scene.is_clean_after_a_look(step);
 }

@@ -72,10 +72,10 @@ fn long_messages_and_loans_go_to_the_journal_as_they_are() {
     let publisher = with_journal(&node, "/t", latched(1));
     let long = vec![b'x'; 300_000];
     send(&publisher, long.clone());
-    let room = publisher.lend_room(8).expect("there is room");
+    let buffer = publisher.borrow_buffer(8).expect("there is room");
     // SAFETY: eight bytes were lent, and nobody else uses them.
-    unsafe { std::ptr::copy_nonoverlapping(b"hello".as_ptr(), room.at().as_ptr().add(3), 5) };
-    assert_eq!(publisher.publish_room(room, 3..8, &|_| ()).expect("it is sent"), 2);
+    unsafe { std::ptr::copy_nonoverlapping(b"hello".as_ptr(), buffer.at().as_ptr().add(3), 5) };
+    assert_eq!(publisher.publish_buffer(buffer, 3..8, &|_| ()).expect("it is sent"), 2);
     send(&publisher, *b"3");
     let late = reader(&node, "/t", everything());
     assert_eq!(take_all(&late), [long, b"hello".to_vec(), b"3".to_vec()]);

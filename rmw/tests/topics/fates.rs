@@ -10,9 +10,9 @@ use shoal_rmw::{Encapsulation, Fates, Node, Outgoing, Qos, Reliability, Result, 
 use shoal_test_support::{sized, until, Rng};
 
 fn sum(fates: Fates) -> u64 {
-    let Fates { delivered, replaced, expired, rejected, duplicate, unowed, lost, queued, unfiltered } = fates;
+    let Fates { delivered, replaced, expired, rejected, duplicate, not_expected, lost, queued, unfiltered } = fates;
     assert_eq!((queued, unfiltered), (0, 0), "the subscription has taken everything");
-    delivered + replaced + expired + rejected + duplicate + unowed + lost
+    delivered + replaced + expired + rejected + duplicate + not_expected + lost
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_subscription_may_shorten_the_lifespan() {
     let (brief, patient) = (subscription(&node, "/t", brief), subscription(&node, "/t", patient));
     send(&publisher, [2]);
     assert_eq!((take_all(&brief).len(), take_all(&patient).len()), (0, 2));
-    assert_eq!(brief.fates(), Fates { unowed: 1, expired: 1, ..Fates::default() });
+    assert_eq!(brief.fates(), Fates { not_expected: 1, expired: 1, ..Fates::default() });
 }
 
 #[test]

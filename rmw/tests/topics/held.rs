@@ -29,12 +29,12 @@ fn a_held_sample_outlives_its_subscription_and_does_not_change() {
 #[test]
 fn a_room_that_was_given_back_is_not_taken_for_the_next_one_at_its_address() {
     let publisher = publisher(&node(&context(domain()), "p"), "/t", depth(2));
-    let first = publisher.lend_room(5000).expect("there is room");
-    publisher.return_room(first);
-    let second = publisher.lend_room(5000).expect("there is room");
+    let first = publisher.borrow_buffer(5000).expect("there is room");
+    publisher.return_buffer(first);
+    let second = publisher.borrow_buffer(5000).expect("there is room");
     assert_eq!(first.at(), second.at());
-    publisher.return_room(first);
-    assert_eq!((publisher.has_room(first), publisher.has_room(second)), (false, true));
+    publisher.return_buffer(first);
+    assert_eq!((publisher.is_on_loan(first), publisher.is_on_loan(second)), (false, true));
 }
 
 #[test]
@@ -42,13 +42,13 @@ fn a_message_is_any_part_of_its_room_that_begins_early_enough() {
     let node = node(&context(domain()), "n");
     let (publisher, subscription) = (publisher(&node, "/t", depth(2)), subscription(&node, "/t", depth(2)));
     let written: Vec<u8> = (0..100_000).map(|i| (i % 251) as u8).collect();
-    let room = publisher.lend_room(written.len()).expect("there is room");
+    let buffer = publisher.borrow_buffer(written.len()).expect("there is room");
     // SAFETY: as many bytes were lent, and nobody else uses them.
-    unsafe { room.at().as_ptr().copy_from_nonoverlapping(written.as_ptr(), written.len()) };
+    unsafe { buffer.at().as_ptr().copy_from_nonoverlapping(written.as_ptr(), written.len()) };
     for part in [65_536..70_000, 5..100_001] {
-        assert!(matches!(publisher.publish_room(room, part, &|_| ()), Err(shoal_rmw::Error::InvalidArgument(_))));
+        assert!(matches!(publisher.publish_buffer(buffer, part, &|_| ()), Err(shoal_rmw::Error::InvalidArgument(_))));
     }
-    publisher.publish_room(room, 65_535..70_000, &|_| ()).expect("it is sent");
+    publisher.publish_buffer(buffer, 65_535..70_000, &|_| ()).expect("it is sent");
     assert!(take_all(&subscription) == [&written[65_535..70_000]]);
 }
 
@@ -57,10 +57,10 @@ fn a_publisher_whose_reader_keeps_up_lends_two_rooms_in_turn() {
     let node = node(&context(domain()), "n");
     let (publisher, subscription) = (publisher(&node, "/t", depth(5)), subscription(&node, "/t", depth(5)));
     let rooms = (0..20).map(|_| {
-        let room = publisher.lend_room(8 << 20).expect("there is room");
-        publisher.publish_room(room, 0..8, &|_| ()).expect("it is sent");
+        let buffer = publisher.borrow_buffer(8 << 20).expect("there is room");
+        publisher.publish_buffer(buffer, 0..8, &|_| ()).expect("it is sent");
         assert_eq!(take_all(&subscription).len(), 1);
-        room.at()
+        buffer.at()
     });
     assert_eq!(rooms.collect::<std::collections::HashSet<_>>().len(), 2);
 }

@@ -145,12 +145,16 @@ fn events_that_neither_time_nor_a_killed_peer_brings_cost_nothing_while_nothing_
         [EventKind::IncompatibleQos, EventKind::IncompatibleType, EventKind::DeadlineMissed, EventKind::MessageLost]
     {
         for event in [reader.event(kind), writer.event(kind)] {
-            assert!(event.next_moment().is_none() && !event.needs_sweeps(), "{kind:?}");
+            assert!(event.next_due_time().is_none() && !event.needs_sweeps(), "{kind:?}");
         }
     }
     let lost = writer.event(EventKind::Liveliness);
-    assert!(lost.next_moment().is_none() && !lost.needs_sweeps());
-    assert_eq!(reader.event(EventKind::Liveliness).next_moment(), None, "an automatic publisher has no lease to watch");
+    assert!(lost.next_due_time().is_none() && !lost.needs_sweeps());
+    assert_eq!(
+        reader.event(EventKind::Liveliness).next_due_time(),
+        None,
+        "an automatic publisher has no lease to watch"
+    );
 }
 
 /// A type of eight bytes, whose slots are small.

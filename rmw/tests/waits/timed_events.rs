@@ -98,7 +98,7 @@ fn offered_deadlines_count_from_the_first_sample_and_wake_a_sleeper() {
     assert!(first.total >= 1 && first.change == first.total);
     let endless = publisher(&node, "/u", Qos::default());
     send(&endless, *b"x");
-    assert_eq!(endless.event(EventKind::DeadlineMissed).next_moment(), None, "no deadline, no alarm");
+    assert_eq!(endless.event(EventKind::DeadlineMissed).next_due_time(), None, "no deadline, no alarm");
 }
 
 fn liveliness(alive: (u64, i64), not_alive: (u64, i64)) -> Status {
@@ -206,10 +206,10 @@ fn an_asserting_publisher_never_loses_its_liveliness() {
     let (changed, lost) = (reader.event(EventKind::Liveliness), writer.event(EventKind::Liveliness));
     for _ in 0..3 {
         writer.assert_liveliness().unwrap();
-        assert!(lost.next_moment().is_some() && !lost.is_ready());
+        assert!(lost.next_due_time().is_some() && !lost.is_ready());
     }
     assert_eq!(changed.take().unwrap(), liveliness((1, 1), (0, 0)));
-    assert!(changed.next_moment().is_some(), "the lease is watched");
+    assert!(changed.next_due_time().is_some(), "the lease is watched");
     writer.assert_liveliness().unwrap();
     assert!(!changed.is_ready());
 }

@@ -65,7 +65,7 @@ impl Options {
             Err(error) => matches!(error, ObserveError::Nobody { .. }),
         };
         if is_empty {
-            let others = neighbours(&root, access).into_iter().filter_map(|other| other.whose.access());
+            let others = neighbours(&root, access).into_iter().filter_map(|other| other.owner.access());
             let mut readable = others.filter_map(|access| Observer::open(&root, access, self.domain()).ok());
             if let Some(theirs) = readable.find(Observer::has_members) {
                 return Ok(theirs);

@@ -8,7 +8,7 @@ use shoal_rmw::ArrayUse;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::{endpoints, publish, take};
 use crate::handle::PublisherData;
-use crate::in_place::{Around, Arrays, Room};
+use crate::in_place::{Around, ArrayLoan, Arrays};
 use crate::message::{Target, Typed};
 use crate::typesupport::Array;
 use crate::{in_place, python, sys};
@@ -144,11 +144,11 @@ fn lend(
         Some(around) => around,
         None => measure(data, message, &array, layout)?,
     };
-    let room = Room::new(data.publisher.get(), bytes, array.width, around)?;
+    let loan = ArrayLoan::new(data.publisher.get(), bytes, array.width, around)?;
     // SAFETY: the container belongs to the message. `shoal.h` requires that the user does not change it before the
     // message is published or released.
-    let borrowed = unsafe { BorrowedArray::new(array.container, layout, room.array(), size, array.width) };
-    in_place::set_arrays(at, Arrays::lent(&data.message, borrowed, room));
+    let borrowed = unsafe { BorrowedArray::new(array.container, layout, loan.array(), size, array.width) };
+    in_place::set_arrays(at, Arrays::lent(&data.message, borrowed, loan));
     if let Some(lender) = data.publisher.get().ok().filter(|lender| lender.array_use() == ArrayUse::None) {
         lender.set_array_use(ArrayUse::Copied);
     }
@@ -157,14 +157,14 @@ fn lend(
 
 fn keep(message: InOut<c_void>) -> Result<(), Failure> {
     let arrays = in_place::arrays(message.pointer()?.cast());
-    let lent = arrays.as_ref().and_then(|arrays| arrays.room());
+    let lent = arrays.as_ref().and_then(|arrays| arrays.loan());
     let advice = "ros_message has no lent array: call shoal_publisher_lend_array() first";
     Ok(lent.ok_or_else(|| Failure::invalid(advice))?.0.keep()?)
 }
 
 fn is_sent(message: In<c_void>, sent: InOut<bool>) -> Result<(), Failure> {
     let arrays = in_place::arrays(message.pointer()?.cast());
-    sent.write(arrays.is_some_and(|arrays| arrays.room().is_some_and(|(room, _)| room.is_sent())))
+    sent.write(arrays.is_some_and(|arrays| arrays.loan().is_some_and(|(loan, _)| loan.is_sent())))
 }
 
 /// Measures how many bytes of the serialized message come before and after an array, with the current values of the

@@ -38,7 +38,7 @@ pub(crate) struct ArrivalTotal {
     total: AtomicU64,
     /// How many takes have failed whose reports were not repeated yet. An events executor takes once for each report, so
     /// it would stay behind by that many if the samples are still unread.
-    owed: AtomicU64,
+    pending_repeats: AtomicU64,
     /// When the next repetition is due, in ns of CLOCK_MONOTONIC.
     repeat_at: AtomicU64,
     /// The reader's progress at the last failure.
@@ -46,7 +46,7 @@ pub(crate) struct ArrivalTotal {
 }
 
 /// The time between two repeated reports, in nanoseconds. An executor logs each take that fails.
-const REPEAT_PERIOD: u64 = 1_000_000_000;
+const REPEAT_PERIOD_NS: u64 = 1_000_000_000;
 
 impl ArrivalTotal {
     pub(crate) fn get(&self) -> u64 {
@@ -60,10 +60,10 @@ impl ArrivalTotal {
     /// Has one more arrival reported later. `progress` is a number that successful takes change. The caller
     /// holds the reader's lock.
     #[cold]
-    pub(crate) fn note_failed_take(&self, registry: &Registry, progress: u64) {
+    pub(crate) fn record_failed_take(&self, registry: &Registry, progress: u64) {
         self.failed_at.store(progress, Ordering::Relaxed);
-        if self.owed.fetch_add(1, Ordering::Relaxed) == 0 {
-            self.repeat_at.store(mono_ns() + REPEAT_PERIOD, Ordering::Relaxed);
+        if self.pending_repeats.fetch_add(1, Ordering::Relaxed) == 0 {
+            self.repeat_at.store(mono_ns() + REPEAT_PERIOD_NS, Ordering::Relaxed);
             // The thread has to limit its sleep.
             wake_thread(registry);
         }
@@ -71,7 +71,7 @@ impl ArrivalTotal {
 
     /// When [`repeat_if_due`](Self::repeat_if_due) has something to do.
     pub(crate) fn next_repetition(&self) -> Option<u64> {
-        (self.owed.load(Ordering::Relaxed) > 0).then(|| self.repeat_at.load(Ordering::Relaxed))
+        (self.pending_repeats.load(Ordering::Relaxed) > 0).then(|| self.repeat_at.load(Ordering::Relaxed))
     }
 
     /// Repeats the report of one failed take, or of all if a take has succeeded since. The caller holds the reader's
@@ -81,9 +81,9 @@ impl ArrivalTotal {
             return;
         }
         let has_recovered = progress != self.failed_at.load(Ordering::Relaxed);
-        let count = if has_recovered { self.owed.load(Ordering::Relaxed) } else { 1 };
-        self.owed.fetch_sub(count, Ordering::Relaxed);
-        self.repeat_at.store(mono_ns() + REPEAT_PERIOD, Ordering::Relaxed);
+        let count = if has_recovered { self.pending_repeats.load(Ordering::Relaxed) } else { 1 };
+        self.pending_repeats.fetch_sub(count, Ordering::Relaxed);
+        self.repeat_at.store(mono_ns() + REPEAT_PERIOD_NS, Ordering::Relaxed);
         self.add(count);
     }
 
@@ -118,8 +118,8 @@ pub(crate) trait Countable: Send + Sync {
 
     /// Like [`count_arrivals`](Self::count_arrivals), for a thread that must not block for long. `None` if another
     /// thread holds the entity's lock. The boolean says whether something may arrive without a wake-up.
-    fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
-        Some((self.count_arrivals(), self.next_moment().is_some()))
+    fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
+        Some((self.count_arrivals(), self.next_due_time().is_some()))
     }
 
     /// How many arrivals a count would find, if the entity is idle: nothing is left to count, and neither time nor a
@@ -129,7 +129,7 @@ pub(crate) trait Countable: Send + Sync {
     }
 
     /// The next time at which something may arrive without a wake-up, in ns of CLOCK_MONOTONIC.
-    fn next_moment(&self) -> Option<u64> {
+    fn next_due_time(&self) -> Option<u64> {
         None
     }
 
@@ -158,11 +158,11 @@ pub(crate) trait QueueDepth: Send + Sync {
 
 /// How long a thread that has sent a message waits for the receiving reader's lock, to count arrivals. Another thread
 /// may hold that lock while it takes a long message.
-pub(crate) const SOON: Duration = Duration::from_micros(50);
+pub(crate) const COUNT_LOCK_TIMEOUT: Duration = Duration::from_micros(50);
 
 /// When to retry a mapping that failed for lack of descriptors or memory, in ns of CLOCK_MONOTONIC. No wake-up signals
 /// that a retry would succeed.
-pub(crate) fn after_refusal() -> u64 {
+pub(crate) fn mapping_retry_time() -> u64 {
     mono_ns() + 100_000_000
 }
 
@@ -178,35 +178,35 @@ pub(crate) enum CallbackKind {
 }
 
 /// A callback's number in its context.
-pub(crate) type Key = u64;
+pub(crate) type CallbackKey = u64;
 
 /// Identifies one callback of an endpoint within its context. The identity stays the same when the callback is
 /// replaced.
 #[derive(Clone, Copy)]
-pub(crate) struct CallbackPlace {
+pub(crate) struct CallbackId {
     pub(crate) slot: SlotId,
     pub(crate) kind: CallbackKind,
-    pub(crate) key: Key,
+    pub(crate) key: CallbackKey,
 }
 
 /// Keeps the callbacks of one context, and calls them.
 pub(crate) trait Callbacks: Send + Sync {
     /// Allocates the identity for one callback of an endpoint.
-    fn place(&self, slot: SlotId, kind: CallbackKind) -> CallbackPlace;
+    fn new_id(&self, slot: SlotId, kind: CallbackKind) -> CallbackId;
 
     /// Installs, replaces or clears a callback. Returns once the arrivals that were already waiting are reported, and
     /// no call of an older callback runs.
-    fn set(self: Arc<Self>, place: CallbackPlace, registry: &Arc<Registry>, new: Option<NewCallback>) -> Result<()>;
+    fn set(self: Arc<Self>, id: CallbackId, registry: &Arc<Registry>, new: Option<NewCallback>) -> Result<()>;
 
     /// Removes a callback permanently. Returns once no thread is counting for the callback or calling it.
-    fn forget(&self, place: CallbackPlace, registry: &Registry);
+    fn forget(&self, id: CallbackId, registry: &Registry);
 
     /// Whether the callback has not yet been called for all `arrived` arrivals, or is being called now. If so, the
     /// context's waits are woken after the callback returns.
-    fn owes(&self, place: CallbackPlace, registry: &Registry, arrived: u64) -> bool;
+    fn has_pending_call(&self, id: CallbackId, registry: &Registry, arrived: u64) -> bool;
 
     /// Whether another thread is in a call of the callback. After a shutdown no call begins.
-    fn is_called(&self, place: CallbackPlace) -> bool;
+    fn is_called(&self, id: CallbackId) -> bool;
 
     /// Calls the callback that is due because this thread has sent to the endpoint `to`. Returns false if the context's
     /// callback thread must be woken to handle it.

@@ -32,9 +32,9 @@ fn record_sent(to: SlotId) -> bool {
 
 /// When dropped, calls the callbacks of the endpoints to which this thread has sent meanwhile. Create it before taking
 /// any lock, so that it is dropped after they are released.
-pub(crate) struct CallsBack<'a>(pub(crate) &'a Arc<Context>);
+pub(crate) struct CallbackGuard<'a>(pub(crate) &'a Arc<Context>);
 
-impl Drop for CallsBack<'_> {
+impl Drop for CallbackGuard<'_> {
     #[inline]
     fn drop(&mut self) {
         if IS_USED.load(Ordering::Relaxed) && SENT_TO.try_with(|sent| !sent.borrow().is_empty()).unwrap_or(false) {
@@ -43,7 +43,7 @@ impl Drop for CallsBack<'_> {
     }
 }
 
-impl CallsBack<'_> {
+impl CallbackGuard<'_> {
     #[inline(never)]
     fn call(&self) {
         let sent = SENT_TO.take();
@@ -63,14 +63,14 @@ impl CallsBack<'_> {
 }
 
 /// The mask of doorbells whose threads have to be woken after sending to the endpoint `to`. If the endpoint is in this
-/// context, the mask leaves out the callback thread, and the caller's [`CallsBack`] makes the call instead.
+/// context, the mask leaves out the callback thread, and the caller's [`CallbackGuard`] makes the call instead.
 #[inline(always)]
-pub(crate) fn names_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: SlotId, hot: &HotCell) -> u16 {
-    let (names, callbacks) = (hot.doorbells(), DoorbellId::CALLBACKS.name());
-    let is_ours = names & callbacks != 0 && hot.ctx_id() == registry.context_id() && record_sent(to);
+pub(crate) fn doorbells_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: SlotId, hot: &HotCell) -> u16 {
+    let (doorbells, callbacks) = (hot.doorbells(), DoorbellId::CALLBACKS.name());
+    let is_ours = doorbells & callbacks != 0 && hot.ctx_id() == registry.context_id() && record_sent(to);
     if is_ours {
-        names & !callbacks
+        doorbells & !callbacks
     } else {
-        names
+        doorbells
     }
 }

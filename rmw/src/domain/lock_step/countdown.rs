@@ -8,7 +8,7 @@
 use std::time::{Duration, Instant};
 
 /// So many shrinking timeouts in a row are no accident, although rclpy's timeouts vary with the time that it computes.
-const CONVINCING_STREAK: u32 = 16;
+const MIN_STREAK: u32 = 16;
 
 /// A wait with a timeout.
 #[derive(Clone, Copy)]
@@ -77,7 +77,7 @@ impl Countdown {
 
     /// Whether the thread has counted down for long enough to be sure.
     pub(super) fn is_certain(&self) -> bool {
-        self.streak >= CONVINCING_STREAK
+        self.streak >= MIN_STREAK
     }
 
     /// Whether the thread has timeouts, and all of them fit a deadline.

@@ -44,7 +44,7 @@ pub(crate) trait Waiter {
 }
 
 /// Why a thread has left the gate.
-pub(crate) enum Passed<T> {
+pub(crate) enum GateResult<T> {
     Found(T),
     TimedOut,
     /// The run is over, or the waiter had to leave. The caller goes on as without a run.
@@ -129,20 +129,20 @@ impl State {
 
 /// What a waiting thread has to do after one call of `Gate::ask`.
 enum Answer<T> {
-    Leave(Passed<T>),
+    Leave(GateResult<T>),
     /// Ask again after a wake-up, or after this time.
     Sleep(Duration),
 }
 
 impl Gate {
     /// Waits until the waiter has something to report within its scope, or until it times out.
-    pub(crate) fn pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> Passed<W::Found> {
+    pub(crate) fn pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> GateResult<W::Found> {
         let (mut parked, mut slow_wait) = (None, None);
         loop {
             let longest = match self.ask(registry, waiter) {
                 Answer::Sleep(longest) => longest,
                 Answer::Leave(passed) => {
-                    adaptive_spin::end_wait(slow_wait, matches!(passed, Passed::Found(_)));
+                    adaptive_spin::end_wait(slow_wait, matches!(passed, GateResult::Found(_)));
                     return passed;
                 }
             };
@@ -166,16 +166,16 @@ impl Gate {
         loop {
             let must_leave = waiter.must_leave();
             let mut state = self.0.lock();
-            let Some((schedule, turn)) = state.current(registry) else { return Answer::Leave(Passed::Released) };
+            let Some((schedule, turn)) = state.current(registry) else { return Answer::Leave(GateResult::Released) };
             let now = Instant::now();
             if must_leave {
                 schedule.leave(registry, now, id);
-                return Answer::Leave(Passed::Released);
+                return Answer::Leave(GateResult::Released);
             }
             if !schedule.is_waiting(id) {
                 schedule.arrive(registry, id, waiter.doorbell(), waiter.interest());
             }
-            let is_in_vain = checked.take().is_some_and(|(changes, sleepers): (u64, Option<Vec<_>>)| {
+            let has_check_failed = checked.take().is_some_and(|(changes, sleepers): (u64, Option<Vec<_>>)| {
                 !sleepers.is_some_and(|sleepers| schedule.accept_sleepers(changes, &sleepers))
             });
             let has_timed_out = waiter.deadline().is_some_and(|end| end <= now);
@@ -189,7 +189,7 @@ impl Gate {
                         continue;
                     }
                     schedule.start(registry, now, id, endpoint);
-                    return Answer::Leave(found.map_or(Passed::TimedOut, Passed::Found));
+                    return Answer::Leave(found.map_or(GateResult::TimedOut, GateResult::Found));
                 }
                 Some(Next::Finish(end)) => {
                     state.finish(registry, now, turn, end);
@@ -198,11 +198,11 @@ impl Gate {
                 None => match waiter.collect(Scope::BetweenTurns) {
                     Some(found) => {
                         schedule.leave(registry, now, id);
-                        return Answer::Leave(Passed::Found(found));
+                        return Answer::Leave(GateResult::Found(found));
                     }
                     None => CHECK_PERIOD,
                 },
-                Some(Next::Watch(_)) if is_in_vain => schedule.watch_period(now),
+                Some(Next::Watch(_)) if has_check_failed => schedule.watch_period(now),
                 Some(Next::Watch(changes)) => {
                     drop(state);
                     checked = Some((changes, all_asleep()));
@@ -212,30 +212,30 @@ impl Gate {
             };
             if has_timed_out {
                 schedule.leave(registry, now, id);
-                return Answer::Leave(Passed::TimedOut);
+                return Answer::Leave(GateResult::TimedOut);
             }
             return Answer::Sleep(longest);
         }
     }
 
     /// The calling thread creates a node.
-    pub(crate) fn note_node(&self) {
+    pub(crate) fn on_node_created(&self) {
         self.0.lock().early_threads.get_or_insert_with(|| other_threads().unwrap_or_default());
     }
 
     /// The calling thread is about to take from this endpoint. It holds no lock of the endpoint.
     #[cold]
-    pub(crate) fn note_take(&self, registry: &Registry, slot: SlotId) {
+    pub(crate) fn on_take(&self, registry: &Registry, slot: SlotId) {
         if let Some((schedule, _)) = self.0.lock().current(registry) {
-            schedule.note_take(registry, this_thread(), slot);
+            schedule.on_take(registry, this_thread(), slot);
         }
     }
 
     /// The calling thread is about to send a request of this client.
     #[cold]
-    pub(crate) fn note_request(&self, registry: &Registry, client: SlotId) {
+    pub(crate) fn on_request(&self, registry: &Registry, client: SlotId) {
         if let Some((schedule, _)) = self.0.lock().current(registry) {
-            schedule.note_request(this_thread(), client);
+            schedule.on_request(this_thread(), client);
         }
     }
 

@@ -27,7 +27,7 @@ pub(super) enum Sleep {
 }
 
 /// A thread of this process at one moment.
-pub(super) struct Sighting {
+pub(super) struct ThreadSnapshot {
     pub(super) id: ThreadId,
     /// How often the thread has left the CPU.
     pub(super) switches: u64,
@@ -39,8 +39,8 @@ pub(super) struct Sighting {
 ///
 /// `early` are the threads that existed before the first node. One of them is left out while it runs or sleeps on a
 /// condition variable with a timeout: that is the thread with which ROS flushes the log file of every process.
-pub(super) fn user_threads(early: &[ThreadId]) -> Vec<Sighting> {
-    let sighting = |id: ThreadId| {
+pub(super) fn user_threads(early: &[ThreadId]) -> Vec<ThreadSnapshot> {
+    let snapshot = |id: ThreadId| {
         let status = procfs::read(path(id, "status")).ok()?;
         let name = field(&status, "Name:")?;
         let sleep = sleep_of(id);
@@ -48,9 +48,9 @@ pub(super) fn user_threads(early: &[ThreadId]) -> Vec<Sighting> {
         if name.starts_with("shoal-") || may_flush_logs {
             return None;
         }
-        Some(Sighting { id, switches: switches(&status)?, sleep })
+        Some(ThreadSnapshot { id, switches: switches(&status)?, sleep })
     };
-    other_threads().unwrap_or_default().into_iter().filter_map(sighting).collect()
+    other_threads().unwrap_or_default().into_iter().filter_map(snapshot).collect()
 }
 
 /// The calling thread.
@@ -59,9 +59,9 @@ pub(super) fn this_thread() -> ThreadId {
         read_link("/proc/thread-self").ok()?.file_name()?.to_str()?.parse().ok()
     }
     /// Without `/proc`, threads only need distinct numbers.
-    static SPARE: AtomicU32 = AtomicU32::new(ThreadId::MAX);
+    static NEXT_FALLBACK_ID: AtomicU32 = AtomicU32::new(ThreadId::MAX);
     thread_local! {
-        static ID: ThreadId = from_proc().unwrap_or_else(|| SPARE.fetch_sub(1, Ordering::Relaxed));
+        static ID: ThreadId = from_proc().unwrap_or_else(|| NEXT_FALLBACK_ID.fetch_sub(1, Ordering::Relaxed));
     }
     ID.with(|id| *id)
 }

@@ -10,7 +10,7 @@ const CLOCK: &str = "/clock";
 
 /// The order of a context's endpoints. `/clock` comes first, so a node handles each message at the current time.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rank {
+pub(super) struct EndpointOrder {
     is_not_clock: bool,
     name: String,
     /// Namespace and name.
@@ -19,9 +19,9 @@ pub(super) struct Rank {
     number: u32,
 }
 
-impl Rank {
-    pub(super) fn new(name: String, node: (String, String), number: u32) -> Rank {
-        Rank { is_not_clock: name != CLOCK, name, node, number }
+impl EndpointOrder {
+    pub(super) fn new(name: String, node: (String, String), number: u32) -> EndpointOrder {
+        EndpointOrder { is_not_clock: name != CLOCK, name, node, number }
     }
 }
 
@@ -32,7 +32,7 @@ pub(super) trait View {
     /// Whether the endpoint still exists.
     fn exists(&self, slot: SlotId) -> bool;
     /// `None`: the endpoint is gone.
-    fn rank(&self, slot: SlotId) -> Option<Rank>;
+    fn order(&self, slot: SlotId) -> Option<EndpointOrder>;
     /// The graph's change counter.
     fn generation(&self) -> u64;
     /// The subscriptions and services of this context that a thread has waited for.
@@ -52,10 +52,10 @@ impl View for Registry {
         self.graph().slot_state(slot).is_some()
     }
 
-    fn rank(&self, slot: SlotId) -> Option<Rank> {
+    fn order(&self, slot: SlotId) -> Option<EndpointOrder> {
         let endpoint = self.graph().detail(slot)?;
         let node = self.graph().detail(endpoint.node?)?;
-        Some(Rank::new(endpoint.name, (node.namespace().to_owned(), node.name), endpoint.endpoint))
+        Some(EndpointOrder::new(endpoint.name, (node.namespace().to_owned(), node.name), endpoint.endpoint))
     }
 
     fn generation(&self) -> u64 {

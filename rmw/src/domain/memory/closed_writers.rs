@@ -2,7 +2,7 @@
 //! needed their memory.
 //!
 //! Freeing megabytes takes milliseconds, so no publish, take or wait of another entity does it. The memory is freed
-//! when an entity is created or destroyed (see [`MANY`]), at a graph query, and when a publisher finds no room. While
+//! when an entity is created or destroyed (see [`MANY_WRITERS`]), at a graph query, and when a publisher finds no room. While
 //! much memory is waiting to be freed, a background thread of ordinary priority also checks a few times a second.
 
 use std::cmp::Reverse;
@@ -21,11 +21,11 @@ use crate::domain::extensions::work_queue;
 use crate::domain::memory::shares::is_short;
 
 /// How long the background thread sleeps between two checks.
-const PAUSE: Duration = Duration::from_millis(250);
+const CHECK_PERIOD: Duration = Duration::from_millis(250);
 
 /// A check of all closed data writers reads the whole registry. From this many on, a new one causes that check only if
 /// their number has grown by an eighth, or may exceed the budget.
-const MANY: usize = 64;
+const MANY_WRITERS: usize = 64;
 
 /// The shared memory of a data writer.
 pub(crate) struct WriterMemory {
@@ -118,14 +118,14 @@ impl ClosedWriters {
             if self.registry.slots().drop_excess(&unread) {
                 self.free(&mut list.closed, Unread::Keep);
             }
-            if list.closed.len() >= MANY {
+            if list.closed.len() >= MANY_WRITERS {
                 list.unchecked_left = (list.closed.len() / 8).min(self.registry.slots().room_for_closed());
             }
         }
-        if list.thread.is_none() && self.has_much(list) && self.stopped.get().is_none() {
+        if list.thread.is_none() && self.has_much_to_free(list) && self.stopped.get().is_none() {
             let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
             // If no thread can be started, the memory stays until the next call of `collect`.
-            list.thread = background::spawn(builder, move || closed.watch()).ok();
+            list.thread = background::spawn(builder, move || closed.free_periodically()).ok();
         }
     }
 
@@ -157,7 +157,7 @@ impl ClosedWriters {
         // The largest data writers lose their samples, until the others have little memory together.
         let mut remaining = bytes(closed);
         closed.retain_mut(|Closed { slot, memory }| {
-            let is_much = remaining > KEEP;
+            let is_over_limit = remaining > KEEP;
             remaining -= memory.cache.bytes();
             if let Some(done) = slot.take_if(|slot| lingering.is_drained(*slot)) {
                 registry.slots().withdraw(done);
@@ -166,7 +166,7 @@ impl ClosedWriters {
                 has_freed = true;
                 return !memory.free(registry);
             };
-            let evicts = unread == Unread::Evict && is_much && registry.shortage().may_lose_samples(slot.index);
+            let evicts = unread == Unread::Evict && is_over_limit && registry.shortage().may_lose_samples(slot.index);
             if let Some(hot) = registry.graph().hot(slot.index).filter(|_| evicts) {
                 registry.shortage().remove_key_table(slot.index);
                 memory.close_rings(registry, hot.ring());
@@ -182,16 +182,16 @@ impl ClosedWriters {
 
     /// Whether much memory waits to be freed: that of the closed data writers, or blocks that the context's allocator
     /// (`arena`) frees after a delay.
-    fn has_much(&self, list: &List) -> bool {
+    fn has_much_to_free(&self, list: &List) -> bool {
         bytes(&list.closed) > KEEP || self.arena.lock().leaving() > KEEP
     }
 
     /// The body of the background thread: frees memory periodically until little is left.
-    fn watch(&self) {
+    fn free_periodically(&self) {
         background::drop_real_time_priority();
         let mut shortages = self.registry.shortage().count();
         loop {
-            thread::park_timeout(PAUSE);
+            thread::park_timeout(CHECK_PERIOD);
             // Drop unread samples only if a publisher has reported a lack of shared memory since the last check.
             let is_wanted = std::mem::replace(&mut shortages, self.registry.shortage().count()) != shortages;
             let evicts = is_wanted && self.registry.dir().space().is_some_and(is_short);
@@ -201,7 +201,7 @@ impl ClosedWriters {
                 return;
             }
             self.free(&mut list.closed, unread);
-            if !self.has_much(list) {
+            if !self.has_much_to_free(list) {
                 list.thread = None;
                 return;
             }

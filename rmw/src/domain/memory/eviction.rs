@@ -13,12 +13,12 @@ use shoal_shm::eviction::Offers;
 use shoal_shm::offer::{EvictableBlock, Route, LARGE};
 
 use crate::domain::memory::peer_mappings::Peers;
-use crate::domain::memory::sample_needs::SampleNeeds;
+use crate::domain::memory::sample_ranks::SampleRanker;
 use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
 
 /// An expendable sample counts as queued for this many nanoseconds, in which a reader that keeps up takes it.
-const FRESH: u64 = 1_000_000_000;
+const FRESH_SAMPLE_NS: u64 = 1_000_000_000;
 
 /// A block that may be evicted.
 struct Candidate {
@@ -39,19 +39,19 @@ impl Queue {
     /// The rank by which the oldest sample gives way.
     fn rank(&self, now: u64) -> Option<Rank> {
         let (rank, oldest) = self.samples.front()?;
-        let is_fresh = *rank == Rank::Expendable && now.saturating_sub(oldest.offer.used_at) < FRESH;
+        let is_fresh = *rank == Rank::Expendable && now.saturating_sub(oldest.offer.used_at) < FRESH_SAMPLE_NS;
         Some(if is_fresh { Rank::Queued } else { *rank })
     }
 
     /// How many bytes give way, so that another queue can keep a sample of the rank `other`.
-    fn bytes_giving_way(&self, other: Rank, idle_since: u64) -> u64 {
+    fn bytes_evictable_for(&self, other: Rank, idle_since: u64) -> u64 {
         let samples =
-            self.samples.iter().enumerate().take_while(|(index, _)| self.gives_way(*index, other, idle_since));
+            self.samples.iter().enumerate().take_while(|(index, _)| self.is_evictable_for(*index, other, idle_since));
         samples.fold(0, |sum, (_, (_, candidate))| sum.saturating_add(candidate.offer.len))
     }
 
     /// Whether the sample at `index` is one of those, once the older samples are gone.
-    fn gives_way(&self, index: usize, other: Rank, idle_since: u64) -> bool {
+    fn is_evictable_for(&self, index: usize, other: Rank, idle_since: u64) -> bool {
         let Some((rank, sample)) = self.samples.get(index) else { return false };
         let is_idle = sample.offer.used_at <= idle_since;
         match *rank {
@@ -94,27 +94,27 @@ impl<'a> Evictable<'a> {
         all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
         let mut found =
             Self { registry, idle_since, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
-        let mut interests = SampleNeeds::new(registry, peers);
+        let mut ranker = SampleRanker::new(registry, peers);
         // A spare block names no sender, but it has the owner and the size of its sender's samples.
-        let mut unheard = HashSet::new();
+        let mut without_readers = HashSet::new();
         for Candidate { offers, offer, .. } in &all {
-            if offer.sample.is_some_and(|sample| interests.has_no_reader(sample.route, offer.len)) {
-                unheard.insert((Rc::as_ptr(offers), offer.len));
+            if offer.sample.is_some_and(|sample| ranker.has_no_reader(sample.route, offer.len)) {
+                without_readers.insert((Rc::as_ptr(offers), offer.len));
             }
         }
         for candidate in all {
-            let is_unheard = unheard.contains(&(Rc::as_ptr(&candidate.offers), candidate.offer.len));
-            found.add(candidate, is_unheard, &mut interests);
+            let has_no_readers = without_readers.contains(&(Rc::as_ptr(&candidate.offers), candidate.offer.len));
+            found.add(candidate, has_no_readers, &mut ranker);
         }
         found
     }
 
-    /// `is_unheard`: the block is that of a sender without readers.
-    fn add(&mut self, candidate: Candidate, is_unheard: bool, interests: &mut SampleNeeds<'_>) {
+    /// `has_no_readers`: the block is that of a sender without readers.
+    fn add(&mut self, candidate: Candidate, has_no_readers: bool, ranker: &mut SampleRanker<'_>) {
         let EvictableBlock { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
         // A dead evictor has made the decision already.
-        let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| interests.of(&sample, used_at, len));
+        let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| ranker.of(&sample, used_at, len));
         if rank == Some(Rank::Promised) {
             // Small samples and the copies in a key table count as pinned, because only their owner can drop them.
             if len >= LARGE && sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
@@ -130,10 +130,10 @@ impl<'a> Evictable<'a> {
             self.busy = self.busy.saturating_add(len);
         } else if let Some((sample, rank)) = sample.zip(rank) {
             let queue = self.unread.entry(sample.route).or_default();
-            queue.has_ended = interests.has_ended(sample.route, len);
+            queue.has_ended = ranker.has_ended(sample.route, len);
             queue.bytes = queue.bytes.saturating_add(len);
             queue.samples.push_back((rank, candidate));
-        } else if used_at <= self.idle_since || is_unheard {
+        } else if used_at <= self.idle_since || has_no_readers {
             self.unneeded.push(candidate);
         }
     }
@@ -190,13 +190,13 @@ impl<'a> Evictable<'a> {
         let surplus = self
             .unread
             .values()
-            .map(|queue| queue.bytes_giving_way(rank, self.idle_since).min(queue.bytes.saturating_sub(length)));
+            .map(|queue| queue.bytes_evictable_for(rank, self.idle_since).min(queue.bytes.saturating_sub(length)));
         if !fits_with(surplus.fold(0, u64::saturating_add)) {
             // No history is evicted in vain.
             rank = rank.min(Rank::History);
         }
         loop {
-            self.unread.retain(|_, queue| queue.bytes > length && queue.gives_way(0, rank, self.idle_since));
+            self.unread.retain(|_, queue| queue.bytes > length && queue.is_evictable_for(0, rank, self.idle_since));
             if self.unread.is_empty() || fits_with(0) {
                 return;
             }

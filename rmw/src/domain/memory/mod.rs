@@ -4,7 +4,7 @@
 //! - `shares`: how many bytes a publisher may use
 //! - `peer_mappings`: read-only mappings of other contexts' segments
 //! - `closed_writers`: the memory of destroyed data writers that readers still need
-//! - `sample_needs`: who still wants a sample
+//! - `sample_ranks`: who still wants a sample
 //! - `eviction`: choosing the blocks to take from other contexts
 //! - `pinned`: measuring the memory that cannot be evicted
 //! - `reclaim`: making room in a full file system, at the least cost to readers
@@ -14,5 +14,5 @@ mod eviction;
 pub(crate) mod peer_mappings;
 pub(crate) mod pinned;
 pub(crate) mod reclaim;
-mod sample_needs;
+mod sample_ranks;
 pub(crate) mod shares;

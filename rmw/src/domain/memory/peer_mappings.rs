@@ -214,7 +214,7 @@ impl PeerMemory<'_> {
     /// Call this after a read found a sample. Returns an error if the file was truncated during the read, which has then
     /// found zeros. The sample stays unread, and the next read finds it gone.
     #[inline(always)]
-    pub(crate) fn stayed_whole(&self) -> Result<()> {
+    pub(crate) fn check_not_truncated(&self) -> Result<()> {
         if has_lost_pages() {
             return self.check_last_body();
         }
@@ -237,7 +237,7 @@ impl PeerMemory<'_> {
 
     /// Call this after a read found nothing. Returns an error if a mapping failed for lack of descriptors or memory, in
     /// which case the sample may exist.
-    pub(crate) fn granted(&self) -> Result<()> {
+    pub(crate) fn check_mapped(&self) -> Result<()> {
         self.refusal.take().map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 }

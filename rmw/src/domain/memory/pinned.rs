@@ -13,7 +13,7 @@ use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
 
 /// A measurement is used for at most this many nanoseconds.
-const MAX_AGE: u64 = 100_000_000;
+const MAX_AGE_NS: u64 = 100_000_000;
 
 /// Computes how many pinned bytes a queue may have, from those that it has.
 pub(crate) type Limit = fn(Space, Usage, u64) -> u64;
@@ -52,7 +52,7 @@ impl PinnedMemory {
 
     fn usage(&self, registry: &Registry, peers: &Peers, space: Space) -> Usage {
         let is_current = |last: &Measurement| {
-            mono_ns().saturating_sub(last.taken_at) < MAX_AGE && last.free.abs_diff(space.free) <= space.total / 128
+            mono_ns().saturating_sub(last.taken_at) < MAX_AGE_NS && last.free.abs_diff(space.free) <= space.total / 128
         };
         if let Some(last) = self.0.lock().filter(is_current) {
             return last.usage;

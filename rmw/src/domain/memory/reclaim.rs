@@ -14,38 +14,38 @@ use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
 
 /// Each attempt asks for this many bytes more than the one before, because blocks are rounded up to whole pages.
-const MARGIN: u64 = 16 << 10;
+const MARGIN_BYTES: u64 = 16 << 10;
 
 /// A node that starts needs blocks of at most this size. For these, ended processes lose even what QoS has promised.
-const STARTING: u64 = 128 << 10;
+const MAX_STARTUP_BLOCK_BYTES: u64 = 128 << 10;
 
 /// How often a call makes room, although others keep taking that room or holding the blocks.
-const ATTEMPTS: u64 = 50;
+const MAX_ATTEMPTS: u64 = 50;
 
 /// How long a call sleeps before it checks again for blocks that others are reading, evicting or freeing.
-const PAUSE: Duration = Duration::from_millis(2);
+const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 /// How long a call waits for another process that frees the memory of a dead one. That takes some milliseconds of CPU
 /// time, and a few time slices on a busy machine.
-const REAPER_PATIENCE: Duration = Duration::from_millis(250);
+const REAPER_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A test that stops the reaper at a crash point sets a longer time, because it needs a busy machine's CPU to go on.
-fn reaper_patience() -> Duration {
+fn reaper_timeout() -> Duration {
     if cfg!(feature = "crash-steps") {
         if let Some(seconds) = std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok().and_then(|text| text.parse().ok()) {
             return Duration::from_secs(seconds);
         }
     }
-    REAPER_PATIENCE
+    REAPER_TIMEOUT
 }
 
 /// While memory is short, a context visits the other domains at most once in so many nanoseconds, because a visit makes
 /// the waits there refresh their caches.
-const OTHER_DOMAINS_PERIOD: u64 = 10_000_000_000;
+const OTHER_DOMAINS_PERIOD_NS: u64 = 10_000_000_000;
 
 /// What a context remembers between its searches.
 #[derive(Default)]
-pub(crate) struct SearchState {
+pub(crate) struct ReclaimState {
     /// When it may next visit the other domains, in ns of CLOCK_MONOTONIC.
     next_visit: AtomicU64,
     /// It has waited in vain for a reaper, which may be stopped, and has found the domain with a reaper ever since.
@@ -63,34 +63,34 @@ fn is_due(next: &AtomicU64, period: u64) -> bool {
 }
 
 /// The search of one call for shared memory.
-pub(crate) struct RoomSearch<'a> {
+pub(crate) struct Reclaimer<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
     closed: &'a ClosedWriters,
     /// The options with which the context has joined its domain.
-    joined: &'a JoinOptions,
-    state: &'a SearchState,
+    join_options: &'a JoinOptions,
+    state: &'a ReclaimState,
     size: u64,
     attempts: u64,
     is_hopeless: bool,
 }
 
-impl<'a> RoomSearch<'a> {
+impl<'a> Reclaimer<'a> {
     pub(crate) fn new(
         registry: &'a Registry,
         peers: &'a Peers,
         closed: &'a ClosedWriters,
-        joined: &'a JoinOptions,
-        state: &'a SearchState,
+        join_options: &'a JoinOptions,
+        state: &'a ReclaimState,
         size: u64,
     ) -> Self {
-        Self { registry, peers, closed, joined, state, size, attempts: 0, is_hopeless: false }
+        Self { registry, peers, closed, join_options, state, size, attempts: 0, is_hopeless: false }
     }
 
     /// Frees memory after an allocation has failed. Returns whether the caller should try the allocation again.
     #[cold]
     pub(crate) fn make_room(&mut self) -> bool {
-        if self.is_hopeless || self.attempts == ATTEMPTS {
+        if self.is_hopeless || self.attempts == MAX_ATTEMPTS {
             return false;
         }
         self.attempts += 1;
@@ -98,7 +98,7 @@ impl<'a> RoomSearch<'a> {
         self.free_ended(Unread::Keep);
         // Without a size limit, the file system has refused for another reason, such as a quota.
         let can_fit = self.registry.dir().space().is_some_and(|space| self.size < space.total);
-        self.is_hopeless = !can_fit || !self.evict(self.size + self.attempts * MARGIN);
+        self.is_hopeless = !can_fit || !self.evict(self.size + self.attempts * MARGIN_BYTES);
         // The last try finds the room that is there without the margin.
         true
     }
@@ -127,9 +127,9 @@ impl<'a> RoomSearch<'a> {
             return true;
         }
         if !fits_with(unread.saturating_add(evictable.busy_bytes())) {
-            return self.size <= STARTING && self.registry.drop_half_of_ended();
+            return self.size <= MAX_STARTUP_BLOCK_BYTES && self.registry.drop_half_of_ended();
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(RETRY_DELAY);
         true
     }
 
@@ -138,17 +138,17 @@ impl<'a> RoomSearch<'a> {
     fn evict_in_other_domains(&self, wanted: u64, unused_for: u64) {
         let Some(Ok(entries)) = self.registry.dir().path().parent().map(std::fs::read_dir) else { return };
         let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
-        for domain in names.filter(|name| *name != self.joined.domain) {
+        for domain in names.filter(|name| *name != self.join_options.domain) {
             if free_bytes(self.registry) >= wanted {
                 return;
             }
-            let options = JoinOptions { domain, ..self.joined.clone() };
+            let options = JoinOptions { domain, ..self.join_options.clone() };
             if let Some(other) = Registry::try_join(&options) {
                 other.sweep_now();
                 Evictable::find(&other, &Peers::new(other.dir().clone()), unused_for).evict_unneeded(wanted);
-            } else if let Ok(Some(deserted)) = AbandonedDomain::find(&options.root, options.access, &options.domain) {
+            } else if let Ok(Some(abandoned)) = AbandonedDomain::find(&options.root, options.access, &options.domain) {
                 // Nothing can be done about a domain that cannot be removed.
-                let _ = deserted.remove();
+                let _ = abandoned.remove();
             }
         }
     }
@@ -160,19 +160,19 @@ impl<'a> RoomSearch<'a> {
         let mut evictable = Evictable::find(self.registry, self.peers, unused_for);
         evictable.evict_unneeded(u64::MAX);
         let is_tight = self.registry.dir().space().is_some_and(shares::is_tight);
-        if is_tight && is_due(&self.state.next_visit, OTHER_DOMAINS_PERIOD) {
-            self.evict_in_other_domains(u64::MAX, OTHER_DOMAINS_PERIOD);
+        if is_tight && is_due(&self.state.next_visit, OTHER_DOMAINS_PERIOD_NS) {
+            self.evict_in_other_domains(u64::MAX, OTHER_DOMAINS_PERIOD_NS);
         }
         evictable
     }
 
     /// Frees the memory of dead processes, and of this context's destroyed endpoints.
     fn free_ended(&self, unread: Unread) {
-        let end = Deadline::after(reaper_patience());
+        let end = Deadline::after(reaper_timeout());
         self.registry.sweep_with(unread);
         if self.must_wait_for_reaper(end) {
             while self.must_wait_for_reaper(end) {
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(RETRY_DELAY);
             }
             // The reaper may have died, and have left its work to this process.
             self.registry.sweep_with(unread);

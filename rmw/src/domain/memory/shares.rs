@@ -16,7 +16,7 @@ pub(crate) const MIN_QUEUE_BYTES: u64 = 8 << 10;
 const MIN_PINNED_BYTES: u64 = 4 << 20;
 
 /// A queue grows by at most this many bytes before it asks the file system again.
-pub(crate) const STEP: u64 = 64 << 10;
+pub(crate) const MAX_GRANT_BYTES: u64 = 64 << 10;
 
 /// The bytes that are kept free for new messages: a quarter of the file system.
 fn reserve(space: Space) -> u64 {
@@ -25,7 +25,7 @@ fn reserve(space: Space) -> u64 {
 
 /// The share that is left when others have used up the reserve, so that small topics keep their queues. It is small,
 /// because many publishers may take it.
-fn least_share(space: Space, available: u64) -> u64 {
+fn min_share(space: Space, available: u64) -> u64 {
     (available / 64).min(space.total / 128).max(MIN_SHARE_BYTES)
 }
 
@@ -35,13 +35,13 @@ fn least_share(space: Space, available: u64) -> u64 {
 /// A publisher may use as many bytes as would then remain free beyond the reserve.
 pub(crate) fn share(space: Space, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
-    (available.saturating_sub(reserve(space)) / 2).max(least_share(space, available))
+    (available.saturating_sub(reserve(space)) / 2).max(min_share(space, available))
 }
 
 /// Like [`share`], for a queue of samples that are too small to be evicted. Such queues leave twice the reserve.
 pub(crate) fn share_of_small(space: Space, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
-    (available.saturating_sub(2 * reserve(space)) / 2).max(least_share(space, available))
+    (available.saturating_sub(2 * reserve(space)) / 2).max(min_share(space, available))
 }
 
 /// What the memory of a domain consists of, in bytes. Large samples that QoS promises are in neither part.
@@ -87,8 +87,8 @@ pub(crate) fn limit_of_small_expendable(space: Space, usage: Usage, owned: u64) 
 /// How many bytes a queue of `owned` bytes may use before it asks the file system again. Thousands of queues may use
 /// their grants much later, so a grant exceeds the queue by little.
 pub(crate) fn grant(space: Option<Space>, owned: u64) -> u64 {
-    let step = space.map_or(STEP, |space| (owned / 16).max(space.total / 16_384));
-    owned + step.clamp(MIN_QUEUE_BYTES / 2, STEP)
+    let step = space.map_or(MAX_GRANT_BYTES, |space| (owned / 16).max(space.total / 16_384));
+    owned + step.clamp(MIN_QUEUE_BYTES / 2, MAX_GRANT_BYTES)
 }
 
 /// How many free bytes a context may keep reserved for its next allocations.

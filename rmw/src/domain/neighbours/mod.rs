@@ -69,13 +69,13 @@ impl fmt::Display for NodeOwner {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Neighbour {
     /// Who runs the nodes.
-    pub whose: NodeOwner,
+    pub owner: NodeOwner,
     /// The ids of the domains that the nodes are in, sorted.
     pub domains: Vec<u64>,
 }
 
 /// Advice for a user who wants to communicate with the neighbours.
-pub const HOW_TO_MEET: &str =
+pub const HOW_TO_JOIN_NEIGHBOURS: &str =
     "run all of them with SHOAL_GROUP set to a group that all their users are in, or all as one user \
                                without SHOAL_GROUP (to keep them apart on purpose, give them different ROS_DOMAIN_IDs)";
 
@@ -98,7 +98,7 @@ pub fn service_domains(root: &Path) -> Vec<u64> {
 /// The neighbours below `root`. `own` is the directory that holds the domains of this process.
 fn neighbours_of(root: &Path, own: &Path) -> Vec<Neighbour> {
     let entries = read_dir(root).into_iter().flatten().flatten().filter(|entry| entry.path() != own);
-    let others: Vec<_> = entries.filter_map(|entry| whose(root, &entry)).collect();
+    let others: Vec<_> = entries.filter_map(|entry| owner_of(root, &entry)).collect();
     if others.is_empty() {
         return Vec::new();
     }
@@ -109,30 +109,30 @@ fn neighbours_of(root: &Path, own: &Path) -> Vec<Neighbour> {
             break;
         }
     }
-    let inhabited = others.into_iter().map(|(whose, file)| {
+    let neighbours = others.into_iter().map(|(owner, file)| {
         let mut domains: Vec<u64> = locks.lines().filter_map(|line| locked_byte(line, &file)).collect();
         domains.sort_unstable();
         domains.dedup();
-        Neighbour { whose, domains }
+        Neighbour { owner, domains }
     });
-    inhabited.filter(|neighbour| !neighbour.domains.is_empty()).collect()
+    neighbours.filter(|neighbour| !neighbour.domains.is_empty()).collect()
 }
 
 /// The owner of an entry in the directory of all domains, and the entry's name in `/proc/locks`.
-fn whose(root: &Path, entry: &DirEntry) -> Option<(NodeOwner, String)> {
+fn owner_of(root: &Path, entry: &DirEntry) -> Option<(NodeOwner, String)> {
     let name = entry.file_name().into_string().ok().filter(|name| name.starts_with("shoal-"))?;
     let found = entry.metadata().ok()?;
     // Owners that a user namespace does not map appear with a special id. On the host, that id belongs to the real user
     // `nobody`. So the id means `Outside` only within a user namespace.
     let is_inside = || root.metadata().is_ok_and(|root| root.uid() == Access::unmapped_uid());
-    let whose = match Access::of_directory(&name, &found)? {
+    let owner = match Access::of_directory(&name, &found)? {
         Access::Group(gid) if gid == Access::unmapped_gid() && is_inside() => NodeOwner::Outside,
         Access::Group(gid) => NodeOwner::Group(gid),
         _ if found.uid() == Access::unmapped_uid() && is_inside() => NodeOwner::Outside,
         _ => NodeOwner::User(found.uid()),
     };
     let (major, minor) = (libc::major(found.dev()), libc::minor(found.dev()));
-    Some((whose, format!("{major:02x}:{minor:02x}:{}", found.ino())))
+    Some((owner, format!("{major:02x}:{minor:02x}:{}", found.ino())))
 }
 
 /// The first byte of a lock on `file`. A line reads `1: OFDLCK ADVISORY READ -1 00:1c:175 66 66`.
@@ -152,21 +152,21 @@ impl Advertisement {
     /// Advertises this process first, and then logs the users whose nodes in `domain` this process cannot reach.
     /// Because of this order, at least one of two processes that start at the same time notices the other. `None` if
     /// the lock cannot be taken, in which case other processes do not notice this one.
-    pub(crate) fn new(registry: &Registry, joined: &JoinOptions, domain: usize) -> Option<Advertisement> {
+    pub(crate) fn new(registry: &Registry, join_options: &JoinOptions, domain: usize) -> Option<Advertisement> {
         let dir = registry.dir();
         let domain = domain as u64;
         let advertisement = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
-        let neighbours = neighbours_of(&joined.root, dir.path().parent().unwrap_or(dir.path()));
-        for Neighbour { whose, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
-            log::warn!("the nodes of {whose} in domain {domain} and those of this process do not see each other: {HOW_TO_MEET}");
+        let neighbours = neighbours_of(&join_options.root, dir.path().parent().unwrap_or(dir.path()));
+        for Neighbour { owner, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
+            log::warn!("the nodes of {owner} in domain {domain} and those of this process do not see each other: {HOW_TO_JOIN_NEIGHBOURS}");
         }
-        if service_domains(&joined.root).contains(&domain) {
+        if service_domains(&join_options.root).contains(&domain) {
             log::warn!(
                 "the nodes of the systemd services in {SERVICES_ROOT} and those of this process do not see each other: \
                  {HOW_TO_JOIN_SERVICES}"
             );
         }
-        let socket = other_shm::advertise(&joined.root, domain, registry.is_first());
+        let socket = other_shm::advertise(&join_options.root, domain, registry.is_first());
         Some(Advertisement { _socket: socket, _lock: advertisement.ok()? })
     }
 }

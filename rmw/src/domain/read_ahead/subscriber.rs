@@ -17,14 +17,14 @@ use crate::values::error::Result;
 
 /// The longest that a thread polls for the next block, in nanoseconds. The publisher may be stopped, or may need this
 /// very CPU.
-const MAX_WAIT: u64 = 60_000;
+const MAX_WAIT_NS: u64 = 60_000;
 
 /// A buffer that was not used for so many nanoseconds is freed.
-const IDLE: u64 = 1_000_000_000;
+const IDLE_TIMEOUT_NS: u64 = 1_000_000_000;
 
 /// Without a free CPU, or beside a slow publisher, an invitation only costs CPU time. So after each one that was in
 /// vain, a subscription leaves out twice as many messages before it asks again, up to this number.
-const MAX_PAUSE: u32 = 15;
+const MAX_BACKOFF: u32 = 15;
 
 /// What a subscription reads ahead.
 pub(crate) struct Subscriber {
@@ -44,8 +44,8 @@ struct State {
     has_given_up: bool,
     has_asked: bool,
     /// How many messages the subscription still leaves out, and how many after the next invitation in vain.
-    pause: u32,
-    next_pause: u32,
+    backoff: u32,
+    next_backoff: u32,
 }
 
 /// How many more nanoseconds a thread may poll for its publisher. Copying adds to the budget, so a thread waits at most
@@ -54,11 +54,11 @@ struct WaitBudget(u64);
 
 impl WaitBudget {
     fn new() -> Self {
-        Self(MAX_WAIT)
+        Self(MAX_WAIT_NS)
     }
 
     fn add_copy(&mut self, nanos: u64) {
-        self.0 = (self.0 + nanos).min(MAX_WAIT);
+        self.0 = (self.0 + nanos).min(MAX_WAIT_NS);
     }
 
     fn add_wait(&mut self, nanos: u64) {
@@ -152,7 +152,7 @@ impl Subscriber {
         decode(Some(&mut state.buffer))?;
         let used = state.buffer.last_use();
         let was_invited = state.has_asked && !invitations.has_asked(self.slot);
-        state.note_take(used, was_invited);
+        state.on_take(used, was_invited);
         invitations.set_request(self.slot, state.has_asked);
         Ok(())
     }
@@ -160,12 +160,12 @@ impl Subscriber {
     /// Frees the buffer if it is idle. Returns when to check again, if there may still be memory.
     pub(crate) fn free_if_idle(&self) -> Option<u64> {
         let now = mono_ns();
-        let Some(mut state) = self.state.try_lock() else { return Some(now + IDLE) };
-        if state.used_at + IDLE <= now {
+        let Some(mut state) = self.state.try_lock() else { return Some(now + IDLE_TIMEOUT_NS) };
+        if state.used_at + IDLE_TIMEOUT_NS <= now {
             state.origin = None;
             state.buffer.free();
         }
-        state.buffer.has_memory().then_some(state.used_at + IDLE)
+        state.buffer.has_memory().then_some(state.used_at + IDLE_TIMEOUT_NS)
     }
 }
 
@@ -195,17 +195,17 @@ impl State {
     }
 
     /// Decides whether to ask for an invitation to the next message.
-    fn note_take(&mut self, used: BufferUse, was_invited: bool) {
+    fn on_take(&mut self, used: BufferUse, was_invited: bool) {
         self.used_at = mono_ns();
         let has_given_up = std::mem::take(&mut self.has_given_up);
         if used == BufferUse::Moved && !has_given_up {
-            self.next_pause = 0;
+            self.next_backoff = 0;
         } else if was_invited {
-            self.pause = self.next_pause;
-            self.next_pause = (2 * self.next_pause + 1).min(MAX_PAUSE);
+            self.backoff = self.next_backoff;
+            self.next_backoff = (2 * self.next_backoff + 1).min(MAX_BACKOFF);
         }
-        self.has_asked = used != BufferUse::Useless && self.pause == 0;
-        self.pause = self.pause.saturating_sub(1);
+        self.has_asked = used != BufferUse::Useless && self.backoff == 0;
+        self.backoff = self.backoff.saturating_sub(1);
     }
 }
 
@@ -217,7 +217,7 @@ mod tests {
     fn invitations(state: &mut State, messages: usize, result: BufferUse) -> usize {
         let take = |_: &usize| {
             let is_invited = state.has_asked;
-            state.note_take(if is_invited { result } else { BufferUse::Empty }, is_invited);
+            state.on_take(if is_invited { result } else { BufferUse::Empty }, is_invited);
             is_invited
         };
         (0..messages).filter(take).count()
@@ -238,7 +238,7 @@ mod tests {
         let take = |_: &usize| {
             let is_invited = state.has_asked;
             state.has_given_up = is_invited;
-            state.note_take(if is_invited { BufferUse::Moved } else { BufferUse::Empty }, is_invited);
+            state.on_take(if is_invited { BufferUse::Moved } else { BufferUse::Empty }, is_invited);
             is_invited
         };
         assert_eq!((0..176).filter(take).count(), 14);
@@ -260,6 +260,6 @@ mod tests {
     fn a_thread_stops_when_it_waits_longer_than_it_copies() {
         assert_eq!(blocks_copied(15_000, 15_000), 100);
         assert_eq!(blocks_copied(38_000, 17_000), 2, "a publisher that copies at 1.2 GB/s");
-        assert_eq!(blocks_copied(MAX_WAIT, 1_000_000), 0, "slow copies allow no longer wait");
+        assert_eq!(blocks_copied(MAX_WAIT_NS, 1_000_000), 0, "slow copies allow no longer wait");
     }
 }

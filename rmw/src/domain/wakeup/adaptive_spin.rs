@@ -22,14 +22,14 @@ use crate::domain::wakeup::poll_budget::{Nanos, PollBudget, SLEEP_COST};
 use crate::values::error::{Error, Result};
 
 /// The environment variable that turns polling off.
-const SWITCH: &str = "SHOAL_POLLING";
+const POLLING_VARIABLE: &str = "SHOAL_POLLING";
 
 /// Whether the threads of this process may poll.
 static MAY_POLL: AtomicBool = AtomicBool::new(true);
 
 /// Turns polling on or off for this process, as the environment says.
-pub(crate) fn read_switch() -> Result<()> {
-    MAY_POLL.store(is_on(&std::env::var_os(SWITCH).unwrap_or_default())?, Ordering::Relaxed);
+pub(crate) fn read_environment() -> Result<()> {
+    MAY_POLL.store(is_on(&std::env::var_os(POLLING_VARIABLE).unwrap_or_default())?, Ordering::Relaxed);
     Ok(())
 }
 
@@ -42,7 +42,7 @@ fn is_on(value: &OsStr) -> Result<bool> {
     match value.to_ascii_uppercase().to_str() {
         Some("" | "ON" | "1") => Ok(true),
         Some("OFF" | "0") => Ok(false),
-        _ => Err(Error::InvalidArgument(format!("{SWITCH}={value:?} has no meaning: set it to ON or OFF"))),
+        _ => Err(Error::InvalidArgument(format!("{POLLING_VARIABLE}={value:?} has no meaning: set it to ON or OFF"))),
     }
 }
 
@@ -80,7 +80,7 @@ thread_local! {
 
 /// Notes that this thread sends a copy of `size` bytes.
 #[inline]
-pub(crate) fn note_copy(size: usize) {
+pub(crate) fn record_copy(size: usize) {
     if POLLED_COPIES.contains(&size) {
         WAITS.with(|waits| waits.copy_time.set((size / BYTES_PER_NANOSECOND) as Nanos));
     }
@@ -171,20 +171,20 @@ impl SlowWait {
             });
         } else {
             let waited = found.then(|| self.time_until(Deadline::now()));
-            update_budget(|budget| budget.note_sleep(waited, self.saving));
+            update_budget(|budget| budget.record_sleep(waited, self.saving));
         }
     }
 }
 
-/// Ends a wait. `found` says whether the wait found something. `pause` is `Some` if the thread polled or slept, and
+/// Ends a wait. `found` says whether the wait found something. `slow_wait` is `Some` if the thread polled or slept, and
 /// `None` if the first check ended the wait.
 #[inline(always)]
-pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
+pub(crate) fn end_wait(slow_wait: Option<SlowWait>, found: bool) {
     if WAITS.with(|waits| waits.is_first.get()) {
         end_first_wait();
     }
-    if let Some(pause) = pause {
-        pause.end(found);
+    if let Some(slow_wait) = slow_wait {
+        slow_wait.end(found);
     }
 }
 

@@ -56,7 +56,7 @@ impl PollBudget {
 
     /// Records a sleep. `waited` is the time after which the wait found something, if it did. `saving` is what a
     /// successful poll would have earned.
-    pub(super) fn note_sleep(&mut self, waited: Option<Nanos>, saving: Nanos) {
+    pub(super) fn record_sleep(&mut self, waited: Option<Nanos>, saving: Nanos) {
         self.sleeps_until_long_trial = self.sleeps_until_long_trial.saturating_sub(1);
         if waited.is_none_or(|waited| waited > MAX_POLL) {
             self.short_sleeps = 0;
@@ -103,7 +103,7 @@ mod tests {
                 return 0;
             }
             self.sleeps += 1;
-            self.budget.note_sleep(Some(gap + WAKE_UP), SLEEP_COST);
+            self.budget.record_sleep(Some(gap + WAKE_UP), SLEEP_COST);
             WAKE_UP
         }
     }

@@ -51,7 +51,7 @@ impl Periods {
         self.counted = 0;
     }
 
-    fn next_moment(&self) -> Option<u64> {
+    fn next_due_time(&self) -> Option<u64> {
         Some(self.last?.saturating_add(self.period.saturating_mul(self.counted + 1)))
     }
 }
@@ -89,8 +89,8 @@ impl OfferedDeadline {
         first
     }
 
-    pub(super) fn next_moment(&self) -> Option<u64> {
-        self.0.as_ref()?.lock().next_moment()
+    pub(super) fn next_due_time(&self) -> Option<u64> {
+        self.0.as_ref()?.lock().next_due_time()
     }
 
     /// Calls `f` with the number of deadlines that were missed until now.
@@ -118,8 +118,8 @@ impl RequestedDeadline {
         Self(period(qos).map(watch))
     }
 
-    pub(super) fn next_moment(&self) -> Option<u64> {
-        self.0.as_ref()?.lock().periods.next_moment()
+    pub(super) fn next_due_time(&self) -> Option<u64> {
+        self.0.as_ref()?.lock().periods.next_due_time()
     }
 
     /// Calls `f` with the number of deadlines that were missed until now.
@@ -163,22 +163,22 @@ mod tests {
     fn each_period_without_a_sample_is_one_miss() {
         let mut p = Periods::new(10);
         p.elapse(1_000);
-        assert_eq!((p.missed.counts(), p.next_moment()), ((0, 0), None), "nothing was due before the first sample");
+        assert_eq!((p.missed.counts(), p.next_due_time()), ((0, 0), None), "nothing was due before the first sample");
         p.sample(100);
-        assert_eq!(p.next_moment(), Some(110));
+        assert_eq!(p.next_due_time(), Some(110));
         p.elapse(109);
         assert_eq!(p.missed.counts(), (0, 0));
         p.elapse(110);
         p.elapse(115);
-        assert_eq!((p.missed.counts(), p.next_moment()), ((1, 0), Some(120)));
+        assert_eq!((p.missed.counts(), p.next_due_time()), ((1, 0), Some(120)));
         p.sample(145);
         assert_eq!(p.missed.take(), Totals { total: 4, change: 4 });
         p.sample(120);
-        assert_eq!(p.next_moment(), Some(155), "an older sample of another publisher changes nothing");
+        assert_eq!(p.next_due_time(), Some(155), "an older sample of another publisher changes nothing");
         p.restart(200);
         assert_eq!(p.missed.take(), Totals { total: 4, change: 0 }, "what lies between unseen samples is no miss");
         p.stop();
         p.elapse(10_000);
-        assert_eq!((p.missed.counts(), p.next_moment()), ((4, 4), None));
+        assert_eq!((p.missed.counts(), p.next_due_time()), ((4, 4), None));
     }
 }

@@ -71,7 +71,7 @@ impl Assertions {
         revived
     }
 
-    pub(super) fn next_moment(&self) -> Option<u64> {
+    pub(super) fn next_due_time(&self) -> Option<u64> {
         let asserted = self.0.as_ref()?.lock();
         (asserted.last != 0 && !asserted.lapsed).then(|| lease_end(asserted.last, asserted.lease))
     }
@@ -119,22 +119,22 @@ pub(super) struct LivelinessCounts {
     alive: u64,
     not_alive: u64,
     taken: (u64, u64),
-    moves: Count,
+    changes: Count,
 }
 
 impl LivelinessCounts {
     /// Counts a publisher that has just matched.
-    pub(super) fn came(&mut self, qos: &Qos, is_remote: bool) -> PeerLiveliness {
+    pub(super) fn on_matched(&mut self, qos: &Qos, is_remote: bool) -> PeerLiveliness {
         let mut life = PeerLiveliness { lease: manual_lease(qos, is_remote), alive: None, asserted: 0 };
         if life.lease.is_none() {
-            self.turn(&mut life, true);
+            self.set_alive(&mut life, true);
         }
         life
     }
 
     /// A publisher left the graph. If it was deleted, it is no longer counted. If its process died, it counts as not
     /// alive.
-    pub(super) fn went(&mut self, life: PeerLiveliness, died: bool) {
+    pub(super) fn on_left(&mut self, life: PeerLiveliness, died: bool) {
         match (life.alive, died) {
             (Some(true), false) => self.alive -= 1,
             (Some(true), true) => {
@@ -144,7 +144,7 @@ impl LivelinessCounts {
             (Some(false), false) => self.not_alive -= 1,
             (Some(false), true) | (None, _) => return,
         }
-        self.moves.add(1);
+        self.changes.add(1);
     }
 
     /// Updates the state of a publisher with manual liveliness. `asserted` is the time of its last assertion, or 0 if
@@ -156,12 +156,12 @@ impl LivelinessCounts {
             return;
         }
         if life.alive.is_none() {
-            self.turn(life, true);
+            self.set_alive(life, true);
         }
-        self.turn(life, now < lease_end(life.asserted, lease));
+        self.set_alive(life, now < lease_end(life.asserted, lease));
     }
 
-    fn turn(&mut self, life: &mut PeerLiveliness, alive: bool) {
+    fn set_alive(&mut self, life: &mut PeerLiveliness, alive: bool) {
         match (life.alive.replace(alive), alive) {
             (Some(before), after) if before == after => return,
             (None, true) => self.alive += 1,
@@ -175,15 +175,15 @@ impl LivelinessCounts {
                 self.not_alive += 1;
             }
         }
-        self.moves.add(1);
+        self.changes.add(1);
     }
 
     pub(super) fn counts(&self) -> (u64, u64) {
-        self.moves.counts()
+        self.changes.counts()
     }
 
     pub(super) fn take(&mut self) -> LivelinessStatus {
-        self.moves.take();
+        self.changes.take();
         let before = std::mem::replace(&mut self.taken, (self.alive, self.not_alive));
         LivelinessStatus {
             alive: self.alive,
@@ -196,7 +196,7 @@ impl LivelinessCounts {
 
 impl PeerLiveliness {
     /// When a manual publisher's lease ends, unless it asserts its liveliness before.
-    pub(super) fn next_moment(&self) -> Option<u64> {
+    pub(super) fn next_due_time(&self) -> Option<u64> {
         match (self.lease, self.alive) {
             (Some(lease), Some(true)) => Some(lease_end(self.asserted, lease)),
             _ => None,
@@ -213,11 +213,11 @@ mod tests {
         let mut asserted = Asserted { lease: 10, last: 0, lapsed: false, lost: Count::default() };
         assert_eq!([5, 14, 25].map(|now| asserted.renew(now)), [true, false, true], "the last one came too late");
         let qos = Qos { liveliness: Liveliness::ManualByTopic, lease: Qos::INFINITE, ..Qos::default() };
-        let mut living = LivelinessCounts::default();
-        let mut life = living.came(&qos, false);
-        living.update_liveliness(&mut life, 0, 7);
-        assert_eq!((living.alive, living.not_alive), (0, 0), "it has not said anything yet");
-        living.update_liveliness(&mut life, 5, 7);
-        assert_eq!((living.alive, living.not_alive), (1, 0));
+        let mut liveliness = LivelinessCounts::default();
+        let mut life = liveliness.on_matched(&qos, false);
+        liveliness.update_liveliness(&mut life, 0, 7);
+        assert_eq!((liveliness.alive, liveliness.not_alive), (0, 0), "it has not said anything yet");
+        liveliness.update_liveliness(&mut life, 5, 7);
+        assert_eq!((liveliness.alive, liveliness.not_alive), (1, 0));
     }
 }

@@ -19,8 +19,8 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 use shoal_shm::wait::IdleStamp;
 
+use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackKind, Countable};
-use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};
@@ -46,11 +46,11 @@ pub struct Event<'a> {
 pub(crate) struct Events {
     endpoint: Endpoint,
     peers: PeerEvents,
-    own: Own,
+    role: Role,
 }
 
 /// The events that only publishers have, or only subscriptions.
-enum Own {
+enum Role {
     Publisher { offered: OfferedDeadline, assertions: Assertions },
     Subscription { data_reader: DataReader, requested: RequestedDeadline, lost: Mutex<Count> },
 }
@@ -66,8 +66,8 @@ impl Events {
         };
         let is_remote = endpoint.registry.graph().hot(endpoint.slot.index).is_some_and(|hot| hot.qos().is_remote());
         let assertions = Assertions::new(data_writer.qos(), is_remote);
-        let own = Own::Publisher { offered: OfferedDeadline::new(data_writer.qos()), assertions };
-        Arc::new(Self { endpoint, peers: PeerEvents::new(topic), own })
+        let role = Role::Publisher { offered: OfferedDeadline::new(data_writer.qos()), assertions };
+        Arc::new(Self { endpoint, peers: PeerEvents::new(topic), role })
     }
 
     pub(crate) fn of_subscription(topic: &str, data_reader: &DataReader) -> Arc<Self> {
@@ -79,8 +79,8 @@ impl Events {
             kind: Kind::Subscription,
         };
         let requested = RequestedDeadline::new(data_reader.qos());
-        let own = Own::Subscription { data_reader: data_reader.clone(), requested, lost: Mutex::default() };
-        Arc::new(Self { endpoint, peers: PeerEvents::new(topic), own })
+        let role = Role::Subscription { data_reader: data_reader.clone(), requested, lost: Mutex::default() };
+        Arc::new(Self { endpoint, peers: PeerEvents::new(topic), role })
     }
 
     /// The event of the given kind. The first call for a kind asks peers to ring this context's doorbell when they
@@ -105,7 +105,7 @@ impl Events {
     /// Whether the publisher has a lease that a send renews, or a deadline.
     #[inline]
     pub(crate) fn depend_on_sends(&self) -> bool {
-        matches!(&self.own, Own::Publisher { assertions, offered } if assertions.are_needed() || offered.is_set())
+        matches!(&self.role, Role::Publisher { assertions, offered } if assertions.are_needed() || offered.is_set())
     }
 
     /// Asserts that the publisher is alive. Returns true if the publisher was not alive until now. The caller must then
@@ -118,7 +118,7 @@ impl Events {
     /// Works like [`assert_liveliness`](Self::assert_liveliness), for a lease that began `age` nanoseconds ago.
     #[inline]
     pub(crate) fn assert_liveliness_since(&self, age: u64) -> bool {
-        let Own::Publisher { assertions, .. } = &self.own else { return false };
+        let Role::Publisher { assertions, .. } = &self.role else { return false };
         assertions.are_needed()
             && self
                 .endpoint
@@ -132,7 +132,7 @@ impl Events {
     /// before that.
     #[inline]
     pub(crate) fn published(&self, revived: bool) {
-        let Own::Publisher { offered, .. } = &self.own else { return };
+        let Role::Publisher { offered, .. } = &self.role else { return };
         if offered.published() || revived {
             // A thread that waits for this publisher's events has had no deadline or lease to watch until now. The
             // wake-up makes that thread compute its time-out again.
@@ -143,14 +143,14 @@ impl Events {
     /// Calls `f` with the count of missed deadlines, lost messages, or a publisher's expired leases. `None` for the
     /// other events, which `self.peers` counts.
     fn with_count<R: Default>(&self, kind: EventKind, f: impl FnOnce(&mut Count) -> R) -> Option<R> {
-        Some(match (kind, &self.own) {
-            (EventKind::DeadlineMissed, Own::Publisher { offered, .. }) => offered.with_count(f),
-            (EventKind::DeadlineMissed, Own::Subscription { data_reader, requested, .. }) => {
+        Some(match (kind, &self.role) {
+            (EventKind::DeadlineMissed, Role::Publisher { offered, .. }) => offered.with_count(f),
+            (EventKind::DeadlineMissed, Role::Subscription { data_reader, requested, .. }) => {
                 requested.with_count(data_reader, f)
             }
-            (EventKind::Liveliness, Own::Publisher { assertions, .. }) => assertions.with_count(f),
-            (EventKind::MessageLost, Own::Publisher { .. }) => R::default(),
-            (EventKind::MessageLost, Own::Subscription { data_reader, lost, .. }) => {
+            (EventKind::Liveliness, Role::Publisher { assertions, .. }) => assertions.with_count(f),
+            (EventKind::MessageLost, Role::Publisher { .. }) => R::default(),
+            (EventKind::MessageLost, Role::Subscription { data_reader, lost, .. }) => {
                 let lost = &mut *lost.lock();
                 lost.raise_to(data_reader.lost());
                 f(lost)
@@ -164,26 +164,26 @@ impl Events {
         self.with_count(kind, |count| count.counts()).unwrap_or_else(|| self.peers.counts(&self.endpoint, kind))
     }
 
-    fn next_moment(&self, kind: EventKind) -> Option<u64> {
-        match (kind, &self.own) {
-            (EventKind::DeadlineMissed, Own::Publisher { offered, .. }) => offered.next_moment(),
-            (EventKind::DeadlineMissed, Own::Subscription { requested, .. }) => requested.next_moment(),
-            (EventKind::Liveliness, Own::Publisher { assertions, .. }) => assertions.next_moment(),
-            (EventKind::Liveliness, Own::Subscription { .. }) => self.peers.next_moment(),
+    fn next_due_time(&self, kind: EventKind) -> Option<u64> {
+        match (kind, &self.role) {
+            (EventKind::DeadlineMissed, Role::Publisher { offered, .. }) => offered.next_due_time(),
+            (EventKind::DeadlineMissed, Role::Subscription { requested, .. }) => requested.next_due_time(),
+            (EventKind::Liveliness, Role::Publisher { assertions, .. }) => assertions.next_due_time(),
+            (EventKind::Liveliness, Role::Subscription { .. }) => self.peers.next_due_time(),
             _ => None,
         }
     }
 
     /// Whether samples that reach the endpoint may change events of this kind.
     fn follows_messages(&self, kind: EventKind) -> bool {
-        matches!(self.own, Own::Subscription { .. })
+        matches!(self.role, Role::Subscription { .. })
             && matches!(kind, EventKind::DeadlineMissed | EventKind::Liveliness)
     }
 
     fn needs_sweeps(&self, kind: EventKind) -> bool {
-        match self.own {
-            Own::Publisher { .. } => kind == EventKind::Matched,
-            Own::Subscription { .. } => matches!(kind, EventKind::Matched | EventKind::Liveliness),
+        match self.role {
+            Role::Publisher { .. } => kind == EventKind::Matched,
+            Role::Subscription { .. } => matches!(kind, EventKind::Matched | EventKind::Liveliness),
         }
     }
 }
@@ -227,7 +227,7 @@ impl<'a> Event<'a> {
     /// Whether the event ends a wait: it [is ready](Self::is_ready), and its callback, if there is one, was called for
     /// it.
     pub(crate) fn ends_a_wait(&self) -> bool {
-        self.is_ready() && !self.callbacks.owe(self.kind, || self.happened())
+        self.is_ready() && !self.callbacks.has_pending_call(self.kind, || self.happened())
     }
 
     /// Takes the event's status, and resets its change counts. It may be called when nothing has happened.
@@ -253,8 +253,8 @@ impl<'a> Event<'a> {
     }
 
     /// When the event may happen next by the passing of time alone, in ns of CLOCK_MONOTONIC.
-    pub fn next_moment(&self) -> Option<u64> {
-        self.events.next_moment(self.kind)
+    pub fn next_due_time(&self) -> Option<u64> {
+        self.events.next_due_time(self.kind)
     }
 
     /// Whether the death of a peer may cause the event. A killed process sends no wake-up, so a waiting thread has to
@@ -270,13 +270,13 @@ impl<'a> Event<'a> {
     /// # Errors
     /// The context was shut down (clearing still works), or belongs to a parent process, or no thread can be started.
     pub fn on_new(&self, callback: Option<Callback>) -> Result<()> {
-        let about =
+        let callback_kind =
             if self.events.follows_messages(self.kind) { CallbackKind::StreamState } else { CallbackKind::Peers };
         // The lock of `callbacks` is released before `set`, because `set` may wait for a running callback that sets
         // another callback.
-        let watch = self.callbacks.place(self.context, self.events.endpoint.slot, self.kind, about);
-        watch.set(callback, || {
-            Arc::new(Counted { events: self.events.clone(), kind: self.kind, note: IdleStamp::default() })
+        let handle = self.callbacks.handle_for(self.context, self.events.endpoint.slot, self.kind, callback_kind);
+        handle.set(callback, || {
+            Arc::new(Counted { events: self.events.clone(), kind: self.kind, idle_stamp: IdleStamp::default() })
         })
     }
 
@@ -290,7 +290,7 @@ struct Counted {
     events: Arc<Events>,
     kind: EventKind,
     /// At which generation of the peers the event had never happened.
-    note: IdleStamp,
+    idle_stamp: IdleStamp,
 }
 
 impl Countable for Counted {
@@ -298,7 +298,7 @@ impl Countable for Counted {
         let generation = self.events.endpoint.peers_generation();
         let (happened, taken) = self.events.counts(self.kind);
         if happened == 0 {
-            self.note.write(generation, 0);
+            self.idle_stamp.write(generation, 0);
         }
         ArrivalCount { arrived: happened, available: happened - taken }
     }
@@ -308,11 +308,11 @@ impl Countable for Counted {
         if !matches!(self.kind, EventKind::IncompatibleQos | EventKind::IncompatibleType) {
             return None;
         }
-        self.note.read(self.events.endpoint.peers_generation()).map(u64::from)
+        self.idle_stamp.read(self.events.endpoint.peers_generation()).map(u64::from)
     }
 
-    fn next_moment(&self) -> Option<u64> {
-        self.events.next_moment(self.kind)
+    fn next_due_time(&self) -> Option<u64> {
+        self.events.next_due_time(self.kind)
     }
 
     fn needs_sweeps(&self) -> bool {
@@ -323,29 +323,35 @@ impl Countable for Counted {
 /// The callbacks that were ever set for the events of one endpoint. An endpoint drops this value before it releases its
 /// slot in the registry.
 #[derive(Default)]
-pub(crate) struct EventCallbacks(Mutex<Vec<(EventKind, Arc<Watch>)>>);
+pub(crate) struct EventCallbacks(Mutex<Vec<(EventKind, Arc<CallbackHandle>)>>);
 
 impl EventCallbacks {
     /// Whether the callback for this kind has not been called yet for all events. `happened` returns the total number
     /// of events.
-    fn owe(&self, kind: EventKind, happened: impl FnOnce() -> u64) -> bool {
-        let watch = self.0.lock().iter().find(|(known, _)| *known == kind).map(|(_, watch)| watch.clone());
-        watch.is_some_and(|watch| watch.owes(happened()))
+    fn has_pending_call(&self, kind: EventKind, happened: impl FnOnce() -> u64) -> bool {
+        let handle = self.0.lock().iter().find(|(known, _)| *known == kind).map(|(_, handle)| handle.clone());
+        handle.is_some_and(|handle| handle.has_pending_call(happened()))
     }
 
     /// Whether another thread is running one of these callbacks.
     pub(crate) fn are_called(&self) -> bool {
-        self.0.lock().iter().any(|(_, watch)| watch.is_called())
+        self.0.lock().iter().any(|(_, handle)| handle.is_called())
     }
 
     /// The registration of the callback for this kind of event. The first call creates it.
-    fn place(&self, context: &Arc<Context>, slot: SlotId, kind: EventKind, about: CallbackKind) -> Arc<Watch> {
-        let mut places = self.0.lock();
-        if let Some((_, watch)) = places.iter().find(|(known, _)| *known == kind) {
-            return watch.clone();
+    fn handle_for(
+        &self,
+        context: &Arc<Context>,
+        slot: SlotId,
+        kind: EventKind,
+        callback_kind: CallbackKind,
+    ) -> Arc<CallbackHandle> {
+        let mut handles = self.0.lock();
+        if let Some((_, handle)) = handles.iter().find(|(known, _)| *known == kind) {
+            return handle.clone();
         }
-        let watch = Arc::new(Watch::new(context, slot, about));
-        places.push((kind, watch.clone()));
-        watch
+        let handle = Arc::new(CallbackHandle::new(context, slot, callback_kind));
+        handles.push((kind, handle.clone()));
+        handle
     }
 }

@@ -16,7 +16,7 @@ use crate::domain::context::Context;
 use crate::domain::matching::{offer_is_enough, requested_is_met, warn_of_changed_type, Channel};
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::lists::leave_room;
+use crate::values::lists::reserve_spare;
 
 /// What the QoS events of a publisher or subscription need to know about it.
 pub(super) struct Endpoint {
@@ -88,11 +88,11 @@ struct KnownPeers {
     current: u64,
     current_taken: u64,
     /// Counts the matched peers that came and those that went.
-    moves: Count,
+    changes: Count,
     qos: Count,
     policy: Option<PolicyKind>,
     types: Count,
-    living: LivelinessCounts,
+    liveliness: LivelinessCounts,
 }
 
 #[derive(Clone, Copy)]
@@ -154,9 +154,9 @@ impl PeerEvents {
             EventKind::IncompatibleType => state.types.counts(),
             EventKind::Liveliness => {
                 state.update_liveliness(endpoint);
-                state.living.counts()
+                state.liveliness.counts()
             }
-            _ => state.moves.counts(),
+            _ => state.changes.counts(),
         }
     }
 
@@ -169,16 +169,16 @@ impl PeerEvents {
             EventKind::IncompatibleType => Status::Counted(state.types.take()),
             EventKind::Liveliness => {
                 state.update_liveliness(endpoint);
-                Status::Liveliness(state.living.take())
+                Status::Liveliness(state.liveliness.take())
             }
             _ => Status::Matched(state.take_matched()),
         }
     }
 
     /// When the first of the publishers' leases ends.
-    pub(super) fn next_moment(&self) -> Option<u64> {
+    pub(super) fn next_due_time(&self) -> Option<u64> {
         let state = self.state.lock();
-        state.peers.iter().filter_map(|peer| peer.life?.next_moment()).min()
+        state.peers.iter().filter_map(|peer| peer.life?.next_due_time()).min()
     }
 
     /// Scans the registry again if the topic has changed since the last scan.
@@ -202,23 +202,23 @@ impl PeerEvents {
             match find(&known, found.slot) {
                 Some(peer) => state.peers.push(peer),
                 // A peer that cannot be read is just leaving. That moves the generation, so another scan follows.
-                None => self.meet(state, endpoint, &found).unwrap_or_default(),
+                None => self.add_peer(state, endpoint, &found).unwrap_or_default(),
             }
         });
         for peer in known.iter().filter(|peer| peer.relation == Relation::Matched) {
             if find(&state.peers, peer.slot).is_none() {
-                state.went(endpoint, peer);
+                state.on_left(endpoint, peer);
             }
         }
         state.earlier = known;
-        leave_room(&mut state.peers, &mut state.earlier);
+        reserve_spare(&mut state.peers, &mut state.earlier);
         // A program that takes a matched event must not get an older count afterwards.
         self.matches.invalidate();
         self.unread.set(state.unread());
     }
 
     /// Adds and counts a peer that is seen for the first time.
-    fn meet(&self, state: &mut KnownPeers, endpoint: &Endpoint, found: &Found<'_>) -> Option<()> {
+    fn add_peer(&self, state: &mut KnownPeers, endpoint: &Endpoint, found: &Found<'_>) -> Option<()> {
         let context_id = found.hot.ctx_id();
         if found.hot.match_key() != endpoint.channel.match_key {
             let same = endpoint.registry.graph().has_name(found.slot, &self.topic)?;
@@ -231,7 +231,7 @@ impl PeerEvents {
             return Some(());
         }
         let peer = endpoint.registry.graph().profile(found.slot, found.hot)?;
-        let verdict = match endpoint.kind {
+        let compatibility = match endpoint.kind {
             Kind::Publisher => qos_compatible(&endpoint.qos, &peer),
             _ => qos_compatible(&peer, &endpoint.qos),
         };
@@ -242,7 +242,7 @@ impl PeerEvents {
                 .graph()
                 .capabilities_of(found.hot.owner().0, context_id)
                 .has(Capability::ProxyLiveliness);
-        let (relation, life) = match verdict {
+        let (relation, life) = match compatibility {
             Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, is_remote)),
             Err(policy) => (state.mismatched(policy), None),
         };
@@ -269,7 +269,7 @@ impl KnownPeers {
     /// The kinds with events that were not taken, one bit each.
     fn unread(&self) -> u32 {
         let kinds = [
-            (EventKind::Matched, self.moves.counts()),
+            (EventKind::Matched, self.changes.counts()),
             (EventKind::IncompatibleQos, self.qos.counts()),
             (EventKind::IncompatibleType, self.types.counts()),
         ];
@@ -278,9 +278,9 @@ impl KnownPeers {
 
     fn matched(&mut self, endpoint: &Endpoint, peer: &Qos, is_remote: bool) -> Option<PeerLiveliness> {
         self.ever.add(1);
-        self.moves.add(1);
+        self.changes.add(1);
         self.current += 1;
-        (endpoint.kind == Kind::Subscription).then(|| self.living.came(peer, is_remote))
+        (endpoint.kind == Kind::Subscription).then(|| self.liveliness.on_matched(peer, is_remote))
     }
 
     fn mismatched(&mut self, policy: PolicyKind) -> Relation {
@@ -289,11 +289,11 @@ impl KnownPeers {
         Relation::Mismatch
     }
 
-    fn went(&mut self, endpoint: &Endpoint, peer: &Peer) {
+    fn on_left(&mut self, endpoint: &Endpoint, peer: &Peer) {
         self.current -= 1;
-        self.moves.add(1);
+        self.changes.add(1);
         if let Some(life) = peer.life {
-            self.living.went(life, endpoint.registry.endings().died(peer.slot, peer.context_id));
+            self.liveliness.on_left(life, endpoint.registry.endings().died(peer.slot, peer.context_id));
         }
     }
 
@@ -302,13 +302,13 @@ impl KnownPeers {
         let now = mono_ns();
         for peer in &mut self.peers {
             if let (Some(life), Some(hot)) = (&mut peer.life, endpoint.registry.graph().hot(peer.slot.index)) {
-                self.living.update_liveliness(life, hot.last_assertion(), now);
+                self.liveliness.update_liveliness(life, hot.last_assertion(), now);
             }
         }
     }
 
     fn take_matched(&mut self) -> MatchedStatus {
-        self.moves.take();
+        self.changes.take();
         let before = std::mem::replace(&mut self.current_taken, self.current);
         let current_change = self.current as i64 - before as i64;
         MatchedStatus { ever: self.ever.take(), current: self.current, current_change }
@@ -323,7 +323,7 @@ fn find(peers: &[Peer], slot: SlotId) -> Option<Peer> {
 
 /// A killed peer changes no generation. So a count is valid only within one period of this many nanoseconds (0.54 s).
 /// A sensor at 10 Hz then asks the kernel about its peers for one message in five.
-const PERIOD: u64 = 1 << 29;
+const CACHE_PERIOD_NS: u64 = 1 << 29;
 
 const COUNT_BITS: u32 = 17;
 const PERIOD_BITS: u32 = 23;
@@ -351,7 +351,7 @@ impl MatchCount {
             Kind::Publisher => registry.graph().writers_generation(channel.topic),
             _ => registry.graph().readers_generation(channel.topic),
         };
-        let period = coarse_monotonic_nanos() as u64 / PERIOD % (1 << PERIOD_BITS);
+        let period = coarse_monotonic_nanos() as u64 / CACHE_PERIOD_NS % (1 << PERIOD_BITS);
         let key = generation << (PERIOD_BITS + COUNT_BITS) | period << COUNT_BITS;
         let cached = self.cached.load(Ordering::Relaxed);
         if cached >> COUNT_BITS == key >> COUNT_BITS {

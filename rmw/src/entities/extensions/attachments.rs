@@ -43,7 +43,7 @@ impl Publisher {
     ) -> Result<Option<u64>> {
         let message_size = if only_for.is_none() { message.size()? } else { 0 };
         let sample = Attached { message, message_size, attachment, only_for, is_outdated: Cell::new(false) };
-        match self.sent(|| self.data_writer().send_attached(&sample)) {
+        match self.send_with(|| self.data_writer().send_attached(&sample)) {
             Err(_) if sample.is_outdated.get() => Ok(None),
             sent => sent.map(Some),
         }
@@ -59,7 +59,7 @@ impl Publisher {
 
 impl Subscription {
     /// Works like [`take_held`](Self::take_held), but first offers the sample's attachment to `sink`. With `None` for
-    /// `least`, the holder has to copy. A sample without its message passes any content filter, so the caller has to
+    /// `min_size`, the holder has to copy. A sample without its message passes any content filter, so the caller has to
     /// filter it.
     ///
     /// # Errors
@@ -67,13 +67,13 @@ impl Subscription {
     pub fn take_attached(
         &self,
         sink: AttachmentSink<'_>,
-        least: Option<usize>,
+        min_size: Option<usize>,
         holder: Holder<'_>,
     ) -> Result<Option<MessageInfo>> {
-        if least.is_some() {
+        if min_size.is_some() {
             self.registry().keep_payloads();
         }
-        Ok(self.data_reader().take_attached(sink, least, holder)?.map(|taken| self.info(&taken)))
+        Ok(self.data_reader().take_attached(sink, min_size, holder)?.map(|taken| self.info(&taken)))
     }
 
     /// Changes the generation of each audience that the subscription belongs to. Call this after its note has changed.
@@ -91,7 +91,7 @@ impl Context {
         if !self.is_usable() {
             return false;
         }
-        let (_, name) = place_of_note(endpoint);
+        let (_, name) = location_of_note(endpoint);
         let is_written = note.is_some_and(|note| self.write_note(&name, note).is_ok());
         if !is_written {
             let _ = self.dir().unlink(&file(self.id(), &name));
@@ -102,12 +102,12 @@ impl Context {
 
 /// Reads what [`Context::set_endpoint_note`] has written.
 pub fn read_endpoint_note(dir: &DomainDir, endpoint: Gid) -> Option<Vec<u8>> {
-    let (context, name) = place_of_note(endpoint);
+    let (context, name) = location_of_note(endpoint);
     read_note(dir, context, &name)
 }
 
 /// The context of an endpoint, and the name of the endpoint's note.
-fn place_of_note(Gid(gid): Gid) -> (u64, String) {
+fn location_of_note(Gid(gid): Gid) -> (u64, String) {
     let gid = u128::from_le_bytes(gid);
     (gid as u64, format!("attach{}", (gid >> 64) as u32))
 }

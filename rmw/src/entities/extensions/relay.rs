@@ -8,7 +8,7 @@ use std::time::Duration;
 use shoal_registry::{Gid, HotQos, Kind, Qos, SlotId};
 
 use crate::domain::context::Context;
-use crate::entities::endpoint::{enter, Entry};
+use crate::entities::endpoint::{register, EndpointSpec};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
 use crate::reading::data_reader::relay::{Peeked, PublisherProgress, RelayReader, Replaced};
@@ -46,13 +46,14 @@ impl Relay {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn hidden(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
-        let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
+        let registered =
+            register(node, EndpointSpec { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
         let setup = ReaderSetup {
             // The user of a relay decides how far it goes back.
             has_key_history: false,
             // A bridge reads through one relay for all remote subscriptions, and each of them applies its own lifespan.
             applies_lifespan: false,
-            ..ReaderSetup::new(node.context(), entered.slot, entered.channel, qos)
+            ..ReaderSetup::new(node.context(), registered.slot, registered.channel, qos)
         };
         let reader = RelayReader::new(DataReader::join(setup, None, None)?)?;
         Ok(Self { reader, _node: node.clone() })

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::domain::callbacks::on_send::CallsBack;
+use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::publisher::Publisher;
 use crate::values::error::{Error, Result};
@@ -11,7 +11,7 @@ use crate::values::messages::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
 use crate::writing::data_writer::flow::{Offered, StreamState};
 
 /// The size of a CDR length field in bytes.
-const LENGTH: usize = 4;
+const LENGTH_FIELD_BYTES: usize = 4;
 
 /// The sending side of a stream. The stream uses a reliable KEEP_ALL publisher, and each chunk is one sample of that
 /// publisher.
@@ -66,7 +66,7 @@ impl Stream {
 
     fn send(&self, chunk: &Chunk<'_>) -> Result<Offered> {
         let (data_writer, events) = (self.publisher.data_writer(), &self.publisher.events);
-        let _calls = CallsBack(data_writer.context());
+        let _calls = CallbackGuard(data_writer.context());
         data_writer.context().check()?;
         let revived = events.assert_liveliness();
         let offered = data_writer.try_send(chunk)?;
@@ -157,7 +157,7 @@ impl Outgoing for Chunk<'_> {
     fn write(&self, out: &mut [u8]) -> Result<usize> {
         let (head, body) = out.split_at_mut(self.head.len());
         head.copy_from_slice(self.head);
-        if let Some(length) = head.last_chunk_mut::<LENGTH>() {
+        if let Some(length) = head.last_chunk_mut::<LENGTH_FIELD_BYTES>() {
             // `Stream::new` has limited the size of chunks, so the length fits into 32 bits.
             *length = (self.data.len() as u32).to_le_bytes();
         }

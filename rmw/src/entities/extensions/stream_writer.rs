@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use shoal_shm::wait::Outcome;
 
-use crate::domain::callbacks::on_send::CallsBack;
+use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::ContextPublisher;
 use crate::entities::publisher::Publisher;
 use crate::values::error::Result;
@@ -30,7 +30,7 @@ impl StreamWriter<'_> {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn finish(&self) -> Result<()> {
-        let _calls = CallsBack(self.0.data_writer().context());
+        let _calls = CallbackGuard(self.0.data_writer().context());
         self.0.data_writer().finish()
     }
 
@@ -40,7 +40,7 @@ impl StreamWriter<'_> {
     /// # Errors
     /// The stream was finished; the context was shut down or belongs to a parent process.
     pub fn end_of_day(&self) -> Result<()> {
-        let _calls = CallsBack(self.0.data_writer().context());
+        let _calls = CallbackGuard(self.0.data_writer().context());
         self.0.data_writer().end_day()
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shoal_registry::{Kind, Qos, SlotId, TypeHash, FOLLOWERS};
 
-use crate::entities::endpoint::{enter, Entry};
+use crate::entities::endpoint::{register, EndpointSpec};
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::reading::data_reader::extensions::Origin;
@@ -20,8 +20,8 @@ impl Node {
     /// The registry is full, or the context was shut down.
     pub fn claim_follower_slot(self: &Arc<Self>, name: &str) -> Result<SlotId> {
         let ty = TypeInfo { name: FOLLOWERS.into(), hash: TypeHash::NONE, fixed_size: None, loanable_size: None };
-        let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
-        Ok(enter(self, entry)?.slot)
+        let entry = EndpointSpec { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
+        Ok(register(self, entry)?.slot)
     }
 }
 

@@ -6,7 +6,7 @@ fn of_type(disk: &Disk, version: u8, options: JournalOptions) -> Writer {
     let options = JournalOptions { folder: disk.0.clone(), ..options };
     Writer::open(
         &options,
-        &home(),
+        &journal_scope(),
         &TopicInfo { type_hash: TypeHash { version: 1, value: [version; 32] }, ..source("/t") },
     )
     .expect("a journal")
@@ -30,11 +30,11 @@ fn the_bound_of_bytes_holds_for_all_types_that_a_topic_had() {
 fn the_bound_of_age_holds_for_an_earlier_type() {
     let disk = Disk::new();
     put_many(&mut of_type(&disk, 1, JournalOptions::default()), 3);
-    let (before, age) = (Moment::now(), Duration::from_millis(1));
+    let (before, age) = (Timestamp::now(), Duration::from_millis(1));
     shoal_test_support::until("the messages are too old", || u128::from(before.age()) > age.as_nanos());
     let mut writer = of_type(&disk, 2, JournalOptions { age: Some(age), ..JournalOptions::default() });
     put_many(&mut writer, 1);
-    assert!(disk.folder().places().expect("a folder").iter().all(|place| place.journal == writer.journal()));
+    assert!(disk.folder().file_ids().expect("a folder").iter().all(|file_id| file_id.journal == writer.journal()));
 }
 
 #[test]
@@ -53,18 +53,19 @@ fn the_bounds_spare_the_journals_of_another_topic_and_of_another_reliability() {
     let topic = |end: &str| format!("/{}/{end}", "t".repeat(200));
     for other in [source(&topic("left")), TopicInfo { reliable: false, ..source(&topic("right")) }] {
         let disk = Disk::new();
-        put_many(&mut Writer::open(&disk.options(), &home(), &other).expect("a journal"), 20);
-        let folder = Folder::open(&disk.0, &home(), &other.topic).expect("it can be read").expect("it is there");
+        put_many(&mut Writer::open(&disk.options(), &journal_scope(), &other).expect("a journal"), 20);
+        let folder =
+            Folder::open(&disk.0, &journal_scope(), &other.topic).expect("it can be read").expect("it is there");
         let (before, options) =
-            (folder.places().expect("a folder"), JournalOptions { folder: disk.0.clone(), ..bounded() });
-        put_many(&mut Writer::open(&options, &home(), &source(&topic("right"))).expect("a journal"), 200);
+            (folder.file_ids().expect("a folder"), JournalOptions { folder: disk.0.clone(), ..bounded() });
+        put_many(&mut Writer::open(&options, &journal_scope(), &source(&topic("right"))).expect("a journal"), 200);
         assert!(folder.path_of(&before[0]).exists(), "{other:?}");
     }
 }
 
 /// The number of files of a journal.
 fn files_of(disk: &Disk, journal: u64) -> usize {
-    disk.folder().places_of(journal).expect("a folder").len()
+    disk.folder().file_ids_of(journal).expect("a folder").len()
 }
 
 /// Lets each of the writers fill three files with one message each, and waits until all of them are too old.
@@ -74,7 +75,7 @@ fn fill_and_age(writers: &mut [Writer], age: Duration) {
             append(writer, &vec![0; 1 << 20]);
         }
     }
-    let sent = Moment::now();
+    let sent = Timestamp::now();
     shoal_test_support::until("the messages are too old", || u128::from(sent.age()) > age.as_nanos());
 }
 
@@ -102,7 +103,7 @@ fn a_publisher_that_sends_nothing_removes_what_is_too_old_and_goes_on_with_the_n
     for _ in 0..2 {
         let silent = open();
         assert_eq!((silent.last(), files_of(&disk, silent.journal())), (3, 2), "the last message, and an empty file");
-        let made = Moment::now();
-        shoal_test_support::until("the empty file is too old", || u128::from(made.age()) > age.as_nanos());
+        let created = Timestamp::now();
+        shoal_test_support::until("the empty file is too old", || u128::from(created.age()) > age.as_nanos());
     }
 }

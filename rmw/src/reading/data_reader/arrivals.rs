@@ -13,7 +13,7 @@ use super::keyed;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Overflow, Sources};
-use crate::values::lists::leave_room;
+use crate::values::lists::reserve_spare;
 
 #[derive(Default)]
 pub(super) struct ArrivalCounter {
@@ -116,7 +116,7 @@ impl Arrivals {
         self.is_open = true;
         std::mem::swap(&mut self.heads, &mut self.earlier);
         self.times.reserve(MAX_TIMES as usize);
-        for source in sources.iter().filter(|source| !source.is_muted()) {
+        for source in sources.iter().filter(|source| !source.is_ignored()) {
             let (Some(slot), Some(head)) = (source.id.slot(), sources.head(source)) else { continue };
             self.heads.push((slot, head));
             if accepted.is_some() {
@@ -148,7 +148,7 @@ impl Arrivals {
             self.times.extend(accepted.times.drain(..));
         }
         self.heads.sort_unstable_by_key(|(slot, _)| slot.word());
-        leave_room(&mut self.heads, &mut self.earlier);
+        reserve_spare(&mut self.heads, &mut self.earlier);
         self.times.sort_unstable();
     }
 }

@@ -17,7 +17,7 @@ use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
 use super::fate::{Fate, LossCause};
-use super::relayed::{Copies, RelayedSeen};
+use super::relayed::{Copies, DuplicateFilter};
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
@@ -89,7 +89,7 @@ impl BoundsCheck {
         sources: &mut Sources,
         samples: &mut Samples,
         streams: &mut Streams,
-        relayed: &RelayedSeen,
+        relayed: &DuplicateFilter,
         index: usize,
     ) {
         let Some(limits) = self.limits.filter(|_| !self.is_suspended) else { return };
@@ -104,7 +104,7 @@ impl BoundsCheck {
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
                 Overflow::Lose => lose(sources, streams, index, last),
-                Overflow::Skip | Overflow::ReadJournal => sources.pass(index, last, Fate::Replaced),
+                Overflow::Skip | Overflow::ReadJournal => sources.advance(index, last, Fate::Replaced),
             }
             copies.skip_next(sources, index);
         }
@@ -203,7 +203,7 @@ fn lose(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
     defer_shedding(sources, streams, index);
     // A filter may have queued these samples already. It drops them when they are next.
     let last = last.max(sources[index].watermark());
-    sources.pass_live(index, last, Fate::Lost(LossCause::Bounds));
+    sources.advance_live(index, last, Fate::Lost(LossCause::Bounds));
 }
 
 /// The last sample that the reader would skip if it joined again.
@@ -237,5 +237,5 @@ pub(super) fn lag(sources: &Sources, samples: &mut Samples) -> Vec<SourceLag> {
         let shed = source.status == SourceStatus::Shed;
         Some(SourceLag { publisher: source.gid(), messages: head.saturating_sub(read), bytes, shed })
     };
-    sources.iter().filter(|source| !source.is_muted()).filter_map(lag_of).collect()
+    sources.iter().filter(|source| !source.is_ignored()).filter_map(lag_of).collect()
 }

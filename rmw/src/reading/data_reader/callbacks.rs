@@ -5,13 +5,15 @@ use std::sync::{Arc, Weak};
 use super::state::{ReaderState, TakeMode};
 use super::take::SampleQueue;
 use super::{arrivals, DataReader};
-use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
+use crate::domain::callbacks::interface::{
+    mapping_retry_time, ArrivalCount, Countable, QueueDepth, COUNT_LOCK_TIMEOUT,
+};
 use crate::domain::endpoint_lock::EndpointLock;
 
 impl DataReader {
     /// When a count may find new samples without a wake-up, in ns of CLOCK_MONOTONIC.
     fn next_count(&self) -> Option<u64> {
-        let recount = self.state.lock_to_run().queue.counter.is_incomplete.then(after_refusal);
+        let recount = self.state.lock_to_run().queue.counter.is_incomplete.then(mapping_retry_time);
         let lease_end = self.of_work(|_, work| work.next_lease_end_for_callback);
         [self.next_retry(), lease_end, recount].into_iter().flatten().min()
     }
@@ -30,8 +32,8 @@ impl Countable for DataReader {
         arrived
     }
 
-    fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
-        let state = &mut *self.state.try_lock_to_run(SOON)?;
+    fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
+        let state = &mut *self.state.try_lock_to_run(COUNT_LOCK_TIMEOUT)?;
         let count = state.count_arrivals(self.context());
         let shares_work = matches!(state.take_mode, TakeMode::Work(_));
         Some((count, state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some()))
@@ -42,7 +44,7 @@ impl Countable for DataReader {
         self.slot_if_marks_suffice().map(|_| total)
     }
 
-    fn next_moment(&self) -> Option<u64> {
+    fn next_due_time(&self) -> Option<u64> {
         self.next_count().into_iter().chain(self.setup.arrived.next_repetition()).min()
     }
 
@@ -68,13 +70,13 @@ impl Countable for BackgroundFilter {
         // In a lock-step run, unread samples decide whose turn it is.
         let context = self.0.context();
         if context.is_usable() && !context.registry().turns().is_in_lock_step() {
-            self.0.state.lock().keep_filter_up();
+            self.0.state.lock().run_filter();
             self.0.log_losses_later();
         }
         ArrivalCount::default()
     }
 
-    fn next_moment(&self) -> Option<u64> {
+    fn next_due_time(&self) -> Option<u64> {
         self.0.next_count().filter(|_| self.0.context().check().is_ok())
     }
 }

@@ -87,8 +87,8 @@ impl Scan<'_> {
         let Scan { sources, samples, streams, .. } = self;
         let on_gone = |setup: &ReaderSetup, gone: &[Source], remaining: &[Source]| {
             for source in gone {
-                streams.note_gone(setup, source);
-                samples.journals.note_gone(source);
+                streams.on_source_gone(setup, source);
+                samples.journals.on_source_gone(source);
                 samples.forget_keys(source);
             }
             let has = |sources: &[Source], context| sources.iter().any(|source| source.context_id == context);
@@ -128,7 +128,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let bound = if is_read_by_key { 0 } else { bound };
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     source.has_key_history = has_key_history;
-    source.is_history_owed = is_new;
+    source.expects_history = is_new;
     let (context, endpoint) = found.hot.owner();
     source.context = context;
     source.endpoint = endpoint;
@@ -153,7 +153,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
         || !offer_is_enough(registry, found.slot, found.hot, &setup.qos)
         || setup.tap.earlier.iter().any(|earlier| offer_is_enough(registry, found.slot, found.hot, earlier))
     {
-        source.status = SourceStatus::Muted;
+        source.status = SourceStatus::Ignored;
     }
     let qos = offered.has_lifespan().then(|| registry.graph().qos_of(found.slot)).flatten();
     // As on Fast DDS, a subscription may shorten the lifespan.

@@ -9,7 +9,7 @@ use shoal_shm::wait::Outcome;
 
 use super::bounds::{self, SourceLag};
 use super::sources::Overflow;
-use super::state::{invalid, TakeMode, ONLY_WORK};
+use super::state::{invalid, TakeMode, WORK_CONFLICT};
 use super::streams::{StreamEvent, Streams};
 use super::take::Taken;
 use super::work::{ClaimEnd, Work, WorkItem};
@@ -26,7 +26,7 @@ impl DataReader {
     #[inline(never)]
     pub(crate) fn watch_streams(&self) {
         if !self.setup.user_asks_for_streams.swap(true, Ordering::Relaxed) {
-            self.context().note_awaited_endpoint();
+            self.context().record_awaited_endpoint();
             // This fails only after a shutdown, when nothing is shed any more.
             let _ = self.locked(|state| {
                 bounds::leave_rejoining_to_user(&mut state.queue.sources);
@@ -64,8 +64,8 @@ impl DataReader {
     }
 
     /// Whether an event is waiting, and one was recorded since the last call in which `report` was true.
-    pub(crate) fn has_stream_news(&self, report: bool) -> bool {
-        self.with_streams(|streams| streams.has_news(report))
+    pub(crate) fn has_new_stream_event(&self, report: bool) -> bool {
+        self.with_streams(|streams| streams.has_new_event(report))
     }
 
     pub(crate) fn take_stream_event(&self) -> Result<Option<StreamEvent>> {
@@ -79,9 +79,9 @@ impl DataReader {
         self.require_lossless("holds credit")?;
         self.locked(|state| {
             if matches!(state.take_mode, TakeMode::Work(_)) {
-                return invalid(ONLY_WORK);
+                return invalid(WORK_CONFLICT);
             }
-            self.context().note_awaited_endpoint();
+            self.context().record_awaited_endpoint();
             state.queue.credit.get_or_insert_default();
             Ok(())
         })
@@ -186,10 +186,10 @@ impl DataReader {
         self.require_lossless("shares work")?;
         self.locked(|state| {
             if matches!(state.take_mode, TakeMode::Filtered(_)) || state.queue.credit.is_some() {
-                return invalid(ONLY_WORK);
+                return invalid(WORK_CONFLICT);
             }
             if self.context().set_reason_to_poll(&self.setup.shares_work) {
-                self.context().note_awaited_endpoint();
+                self.context().record_awaited_endpoint();
                 state.take_mode = TakeMode::Work(Work::default());
                 state.queue.bounds.is_suspended = true;
                 state.set_demand(Some(Demand::Work));

@@ -18,7 +18,7 @@ pub(super) enum Fate {
     /// It came from another computer a second time.
     Duplicate,
     /// The reader has no claim to it: it was sent before the reader joined, or the reader was shed.
-    Unowed,
+    NotExpected,
     /// The reader should have got it.
     Lost(LossCause),
     /// It has passed the filter, and gets another fate when it leaves the filter's queue.
@@ -33,7 +33,7 @@ impl Fate {
     #[cold]
     pub(super) fn of_refused(error: &Error, setup: &ReaderSetup) -> Fate {
         let Error::Decode(reason) = error else { return Fate::Delivered };
-        setup.losses.explain(reason);
+        setup.losses.set_decode_error(reason);
         Fate::Lost(LossCause::Undecodable)
     }
 }
@@ -52,7 +52,7 @@ pub struct Fates {
     /// They came from another computer a second time.
     pub duplicate: u64,
     /// They were sent before the subscription joined, or it was shed.
-    pub unowed: u64,
+    pub not_expected: u64,
     /// The subscription should have got them.
     pub lost: u64,
     /// They have passed the filter, and wait to be taken.
@@ -72,13 +72,13 @@ impl Fates {
                     setup.context.registry().record_skipped(setup.slot);
                 }
                 if setup.expects_all {
-                    setup.losses.mention(self.replaced.saturating_add(count), LossCause::Depth);
+                    setup.losses.log_total(self.replaced.saturating_add(count), LossCause::Depth);
                 }
                 &mut self.replaced
             }
             Fate::Expired => &mut self.expired,
             Fate::Duplicate => &mut self.duplicate,
-            Fate::Unowed => &mut self.unowed,
+            Fate::NotExpected => &mut self.not_expected,
             Fate::Queued => &mut self.queued,
             Fate::Unfiltered => &mut self.unfiltered,
             Fate::Rejected => {

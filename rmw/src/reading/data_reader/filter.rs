@@ -85,7 +85,7 @@ impl Filtered {
     }
 
     /// Filters the unread samples, and saves the queued ones if they keep rejected samples in a ring.
-    pub(super) fn keep_up(&mut self, queue: &mut SampleQueue) {
+    pub(super) fn filter_and_save(&mut self, queue: &mut SampleQueue) {
         self.count(queue);
         // Credit and bounds are about what the publishers keep.
         if queue.credit.is_none() && !queue.sources.window.is_bounded {
@@ -145,8 +145,8 @@ impl Filtered {
         self.passed.find_keys(&mut queue.sources, &mut queue.samples);
         let unread = queue.sources.find_ready().total;
         let is_complete = queue.for_oldest(unread, |_, _| true, |queue, index, _| self.filter_next(queue, index))?;
-        if queue.sources.ledger.fates().unfiltered > 0 {
-            self.settle_unfiltered(queue);
+        if queue.sources.counts.fates().unfiltered > 0 {
+            self.resolve_unfiltered(queue);
         }
         Ok(is_complete)
     }
@@ -163,11 +163,11 @@ impl Filtered {
         if queue.skip_relayed(index) {
             return Ok(true);
         }
-        let Some((meta, passes)) = self.verdict(queue, index, sequence)? else {
-            queue.pass_unreadable(index, sequence)?;
+        let Some((meta, passes)) = self.evaluate(queue, index, sequence)? else {
+            queue.skip_unreadable(index, sequence)?;
             return Ok(true);
         };
-        queue.relayed.note(&mut queue.sources, index, &meta);
+        queue.relayed.record(&mut queue.sources, index, &meta);
         if queue.sources.end_gap(index) {
             self.gap_end = self.gap_end.max(meta.sent_at);
         }
@@ -189,23 +189,23 @@ impl Filtered {
     /// Decides about the samples that were gone before the filter saw them. They are no loss if newer ones fill the
     /// queue.
     #[cold]
-    fn settle_unfiltered(&mut self, queue: &mut SampleQueue) {
+    fn resolve_unfiltered(&mut self, queue: &mut SampleQueue) {
         let sources = &mut queue.sources;
         let has_open_gap = (0..sources.len()).filter(|index| sources.end_gap(*index)).count() > 0;
         let is_newer = self.passed.front().is_some_and(|oldest| oldest.sent_at >= self.gap_end);
         let is_replaced = is_newer && self.passed.len() >= sources.window.depth && !has_open_gap && !sources.has_keys;
         let fate = if is_replaced { sources.window.fate_of_surplus() } else { Fate::Lost(LossCause::Unfiltered) };
-        sources.ledger.settle_unfiltered(fate);
+        sources.counts.resolve_unfiltered(fate);
     }
 
     /// The header of a sample in shared memory, and whether the sample passes. `None`: the sample is gone.
-    fn verdict(&self, queue: &mut SampleQueue, index: usize, sequence: u64) -> Result<Option<(SlotMeta, bool)>> {
+    fn evaluate(&self, queue: &mut SampleQueue, index: usize, sequence: u64) -> Result<Option<(SlotMeta, bool)>> {
         let SampleQueue { sources, samples, .. } = queue;
-        let verdict = samples.visit(sources, &sources[index], sequence, |meta, message| {
+        let evaluate = samples.visit(sources, &sources[index], sequence, |meta, message| {
             (meta, self.filter.as_ref().is_none_or(|filter| filter.accepts(message)))
         })?;
-        if verdict.is_some() {
-            return Ok(verdict);
+        if evaluate.is_some() {
+            return Ok(evaluate);
         }
         // Only the take can make a message from an attachment, and filter it.
         let lacks_message = |meta: &SlotMeta| AttachmentHeader::of(meta).is_some_and(|header| !header.has_message);
@@ -217,7 +217,7 @@ impl Filtered {
         while let Some(oldest) = self.passed.front() {
             let (sources, sequence) = (&queue.sources, oldest.sequence);
             let Some(index) = sources.find(oldest.source).filter(|it| sources[*it].status != SourceStatus::Shed) else {
-                self.passed.remove(0, &mut queue.sources, Fate::Unowed);
+                self.passed.remove(0, &mut queue.sources, Fate::NotExpected);
                 continue;
             };
             if sources[index].lifespan.is_some_and(|lifespan| oldest.sent_at.saturating_add(lifespan) <= mono_ns()) {
@@ -227,7 +227,7 @@ impl Filtered {
             let passes = match (&self.filter, oldest.copy()) {
                 _ if bounds::has_left_window(sources, &sources[index], sequence) => None,
                 (Some(filter), Some((_, message))) if oldest.is_stale => Some(filter.accepts(message)),
-                (Some(_), None) if oldest.is_stale => self.verdict(queue, index, sequence)?.map(|(_, passes)| passes),
+                (Some(_), None) if oldest.is_stale => self.evaluate(queue, index, sequence)?.map(|(_, passes)| passes),
                 _ => Some(true),
             };
             match passes {
@@ -245,7 +245,7 @@ impl Filtered {
     /// Removes the oldest sample that has passed, which its source at `index` no longer has.
     fn remove_unreadable(&mut self, queue: &mut SampleQueue, index: usize, sequence: u64) {
         if queue.sources.head(&queue.sources[index]).is_none() {
-            queue.sources.ledger.has_cut_stream.set(true);
+            queue.sources.counts.has_cut_stream.set(true);
         }
         let is_replaced = bounds::has_left_window(&queue.sources, &queue.sources[index], sequence);
         let cause = queue.samples.cause_of_miss(&queue.sources, &queue.sources[index]);

@@ -73,7 +73,7 @@ impl Journals {
         let mut read = self.get(id).and_then(|known| known.read);
         for other in 0..sources.len() {
             let predecessor = &sources[other];
-            if predecessor.journal_id() == Some(id) && !predecessor.is_muted() {
+            if predecessor.journal_id() == Some(id) && !predecessor.is_ignored() {
                 read = read.max(sources.head(predecessor).or(Some(predecessor.watermark())));
                 // An earlier publisher of this journal may have been killed after it published its last message, but
                 // before it set this reader's bit for unread samples. Check for that message, because the reader has
@@ -85,7 +85,7 @@ impl Journals {
         if !self.folders.contains(&root) {
             self.folders.push(root);
         }
-        if !sources[index].is_muted() {
+        if !sources[index].is_ignored() {
             self.open(id, folder);
             self.begin(sources, index, (sources[index].start, sources[index].bound), read);
             sources.reset_count(index);
@@ -138,11 +138,11 @@ impl Journals {
     }
 
     /// Remembers how far the reader has read a source that has left the registry.
-    pub(super) fn note_gone(&mut self, source: &Source) {
+    pub(super) fn on_source_gone(&mut self, source: &Source) {
         let Some(known) = source.journal_id().and_then(|id| self.get(id)) else { return };
         known.read = known.read.max(match source.status {
             SourceStatus::Reading => Some(source.watermark()),
-            SourceStatus::Muted => None,
+            SourceStatus::Ignored => None,
             // The reader wants none of this publisher's messages, and starts with those of the next publisher.
             SourceStatus::Shed | SourceStatus::Forgotten => Some(u64::MAX),
         });
@@ -240,7 +240,7 @@ fn read_notice(sources: &Sources, source: &Source) -> io::Result<Option<(Notice,
     let Some(notice) = Notice::read(sources.registry.dir(), source.context_id, source.endpoint)? else {
         return Ok(None);
     };
-    let folder = if source.is_muted() { None } else { open_folder(sources, &notice.folder)? };
+    let folder = if source.is_ignored() { None } else { open_folder(sources, &notice.folder)? };
     Ok(Some((notice, folder)))
 }
 
@@ -269,7 +269,7 @@ pub(super) fn topic(sources: &Sources) -> Option<String> {
 /// The topic's journals in a folder that the user or a publisher has named. An error is a shortage.
 pub(super) fn open_folder(sources: &Sources, root: &Path) -> io::Result<Option<Arc<Folder>>> {
     let Some(topic) = topic(sources) else { return Ok(None) };
-    match Folder::open(root, sources.setup.context.home(), &topic) {
+    match Folder::open(root, sources.setup.context.journal_scope(), &topic) {
         Ok(folder) => Ok(folder.map(Arc::new)),
         Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. }) if is_shortage(&source) => Err(source),
         Err(error) => {

@@ -15,7 +15,8 @@ use super::sources::{KeyCheck, Source, Sources};
 pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
     let source = &sources[index];
     // Comparing each source with all others at each take would need quadratic time.
-    let check = KeyCheck { news: sources.news(), window: sources.window.reach(), watermark: source.watermark() };
+    let check =
+        KeyCheck { activations: sources.activations(), window: sources.window.reach(), watermark: source.watermark() };
     if !sources.reads_by_key(source) || source.key_check.get() == Some(check) {
         return;
     }
@@ -31,7 +32,7 @@ pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index:
     let next = wanted(sources, samples, source, own).next().unwrap_or(source.base() + own.complete() + 1);
     let last = (next - 1).min(sources.window.key_range(source).end);
     if last > source.watermark() {
-        pass_missing(sources, samples, index, last);
+        skip_missing(sources, samples, index, last);
     }
 }
 
@@ -54,10 +55,14 @@ pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, 
 
 /// Moves past the samples up to `last`, which the reader will not get. They are lost as far as the publisher has
 /// dropped samples among them, and were replaced otherwise.
-pub(super) fn pass_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
+pub(super) fn skip_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
     let lost = samples.new_drops(sources, &sources[index], sources[index].watermark(), last);
-    sources.pass_live(index, last - lost, if sources.window.filters_all { Fate::Unfiltered } else { Fate::Replaced });
-    sources.pass(index, last, Fate::Lost(LossCause::Keys));
+    sources.advance_live(
+        index,
+        last - lost,
+        if sources.window.filters_all { Fate::Unfiltered } else { Fate::Replaced },
+    );
+    sources.advance(index, last, Fate::Lost(LossCause::Keys));
 }
 
 /// Returns false if a table cannot be mapped. Nothing of it is skipped then, and the next read reports the error.

@@ -10,20 +10,22 @@ use crate::reading::loan::{Held, Holder};
 use crate::values::messages::{Attachment, AttachmentHeader, AttachmentSink, Incoming, CDR_LITTLE_ENDIAN};
 
 /// Gives one sample to `holder`. The holder may keep the sample if all of this is true: the sample is stored in a
-/// memory block of its own, has the native byte order and at least `least` bytes, a hazard word (which keeps the
-/// publisher from reusing the block) is free, and the publisher does not ask for copies. With `None` for `least` the
+/// memory block of its own, has the native byte order and at least `min_size` bytes, a hazard word (which keeps the
+/// publisher from reusing the block) is free, and the publisher does not ask for copies. With `None` for `min_size` the
 /// holder always has to copy.
-pub(super) fn lend(location: Location<'_>, least: Option<usize>, holder: Holder<'_>) -> ReadResult {
+pub(super) fn lend(location: Location<'_>, min_size: Option<usize>, holder: Holder<'_>) -> ReadResult {
     let (samples, sources, source, sequence) = match location {
         Location::Source(samples, sources, source, sequence) => (samples, sources, source, sequence),
         Location::Copy(meta, message) => return Ok(Some(holder(message, None).map(|()| meta))),
     };
     let cell = sources.cell(source).filter(|cell| !cell.qos().asks_for_copies());
-    let lendable = match (cell, least) {
-        (Some(cell), Some(least)) => sources.registry.hazards().acquire_for_loan().map(|hazard| (cell, least, hazard)),
+    let lendable = match (cell, min_size) {
+        (Some(cell), Some(min_size)) => {
+            sources.registry.hazards().acquire_for_loan().map(|hazard| (cell, min_size, hazard))
+        }
         _ => None,
     };
-    let Some((cell, least, hazard)) = lendable else {
+    let Some((cell, min_size, hazard)) = lendable else {
         return samples.read(sources, source, sequence, &mut |message| holder(message, None));
     };
     let context = &sources.setup.context;
@@ -36,7 +38,7 @@ pub(super) fn lend(location: Location<'_>, least: Option<usize>, holder: Holder<
     if !is_wanted_sample(sources, source, &meta, sequence) {
         return Ok(None);
     }
-    let fits = |len| len >= least && meta.encapsulation.to_le_bytes() == CDR_LITTLE_ENDIAN;
+    let fits = |len| len >= min_size && meta.encapsulation.to_le_bytes() == CDR_LITTLE_ENDIAN;
     // The user gets the sample in a private mapping of the subscription, so that a write into it harms nobody else.
     let mapped = loan.location().filter(|(.., len)| fits(*len)).and_then(|(segment, offset, len)| {
         let (view, offset) = (samples.loan_views.view(context.peers(), source.context_id, segment)?, offset as usize);
@@ -77,7 +79,9 @@ pub(super) fn read_attachment(
         memory.bytes(segment, start, len as usize).map(Payload::to_vec)
     });
     // Without a head, the registry slot belongs to another data writer by now.
-    let Some(bytes) = bytes.filter(|_| sources.head(source).is_some()) else { return memory.granted().map(|()| None) };
+    let Some(bytes) = bytes.filter(|_| sources.head(source).is_some()) else {
+        return memory.check_mapped().map(|()| None);
+    };
     let newer = || {
         let head = ring::head_after_registering(cell.head());
         sources.head(source).map_or(u64::MAX, |_| head.saturating_sub(sequence))

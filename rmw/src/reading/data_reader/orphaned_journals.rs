@@ -18,8 +18,8 @@ use crate::values::error::{Error, Result};
 use crate::values::options::Start;
 
 /// How often, and with which pause, the reader checks a journal that is locked by a publisher it does not know yet.
-const TRIES: usize = 50;
-const PAUSE: Duration = Duration::from_millis(1);
+const MAX_TRIES: usize = 50;
+const RETRY_DELAY: Duration = Duration::from_millis(1);
 
 /// Adds each orphaned journal of the topic to the reader's [`Sources`].
 ///
@@ -48,7 +48,7 @@ pub(super) fn add_all(queue: &mut SampleQueue) -> Result<()> {
 
 fn add_folder(queue: &mut SampleQueue, root: &Path, topic: &str) -> io::Result<()> {
     let Some(folder) = open_folder(&queue.sources, root)? else { return Ok(()) };
-    for files in folder.places()?.chunk_by(|one, next| one.journal == next.journal) {
+    for files in folder.file_ids()?.chunk_by(|one, next| one.journal == next.journal) {
         match add_journal(queue, &folder, files.to_vec()) {
             Err(error) if !is_shortage(&error) => log::warn!("a journal of {topic} cannot be read: {error}"),
             added => added?,
@@ -59,11 +59,11 @@ fn add_folder(queue: &mut SampleQueue, root: &Path, topic: &str) -> io::Result<(
 
 fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<FileId>) -> io::Result<()> {
     let id = files[0].journal;
-    for _ in 0..TRIES {
+    for _ in 0..MAX_TRIES {
         if has_source(&queue.sources, id) {
             return Ok(());
         }
-        let Some((info, last)) = folder.last_for_good(&files)? else { return Ok(()) };
+        let Some((info, last)) = folder.last_message(&files)? else { return Ok(()) };
         let setup = &queue.sources.setup;
         let is_same_type = match_key(&info.topic, &info.type_name, &info.type_hash) == setup.channel.match_key;
         if !is_same_type || setup.qos.reliability == Reliability::Reliable && !setup.qos.is_lenient && !info.reliable {
@@ -81,8 +81,8 @@ fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<Fil
         }
         // The journal is locked by an unknown publisher. That publisher is about to announce the journal, or was killed
         // and its files are still open. So wait, and try again.
-        std::thread::sleep(PAUSE);
-        files = folder.places_of(id)?;
+        std::thread::sleep(RETRY_DELAY);
+        files = folder.file_ids_of(id)?;
     }
     Ok(())
 }
@@ -90,6 +90,6 @@ fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<Fil
 /// Whether a source has this journal. A publisher that the reader ignores (*muted*) counts only while it lives: the
 /// reader must not get a living muted publisher's messages from disk instead.
 fn has_source(sources: &Sources, journal: u64) -> bool {
-    let counts = |source: &Source| !source.is_muted() || is_alive(sources, source);
+    let counts = |source: &Source| !source.is_ignored() || is_alive(sources, source);
     sources.iter().any(|source| source.journal_id() == Some(journal) && counts(source))
 }

@@ -15,7 +15,7 @@ use super::take::SampleQueue;
 use crate::values::error::{Error, Result};
 
 /// How often the heads of one process's publishers are read, in the hope that none of them moves during one round.
-const TRIES: usize = 100_000;
+const MAX_TRIES: usize = 100_000;
 
 /// The parts of a locked reader that a join changes.
 pub(super) struct Joiner<'a> {
@@ -61,7 +61,7 @@ fn announce(sources: &Sources) {
 
 /// The index of a publisher that the reader reads, by its GID.
 pub(super) fn find(sources: &Sources, publisher: &Gid) -> Option<usize> {
-    sources.iter().position(|source| !source.is_muted() && source.gid() == *publisher)
+    sources.iter().position(|source| !source.is_ignored() && source.gid() == *publisher)
 }
 
 /// Joins one publisher again. Returns the publisher's newest sample at that moment, or `None` if the reader does not
@@ -85,7 +85,7 @@ pub(super) fn join_many(mut readers: Vec<Joiner<'_>>) -> Result<()> {
     let mut all = Vec::new();
     for (reader, Joiner { queue: SampleQueue { sources, .. }, .. }) in readers.iter_mut().enumerate() {
         for index in 0..sources.len() {
-            if !sources[index].is_muted() && sources.cell(&sources[index]).is_some() {
+            if !sources[index].is_ignored() && sources.cell(&sources[index]).is_some() {
                 sources.activate(index);
                 all.push((sources[index].context_id, reader, index));
             }
@@ -100,9 +100,9 @@ pub(super) fn join_many(mut readers: Vec<Joiner<'_>>) -> Result<()> {
             sources.cell(&sources[index]).map(HotCell::head)
         });
         let words: Vec<_> = words.collect();
-        heads.extend((0..TRIES).find_map(|_| ring::heads_at_once(&words)).ok_or_else(|| {
+        heads.extend((0..MAX_TRIES).find_map(|_| ring::heads_at_once(&words)).ok_or_else(|| {
             Error::Timeout(format!(
-                "{} publishers of one process kept publishing during all {TRIES} tries; join again, or join fewer \
+                "{} publishers of one process kept publishing during all {MAX_TRIES} tries; join again, or join fewer \
                  topics at once",
                 words.len()
             ))

@@ -17,7 +17,7 @@ use crate::values::error::Result;
 use crate::values::messages::Related;
 
 /// How often a peek searches for the oldest sample while a fast publisher overwrites that sample.
-const SEARCHES: usize = 4;
+const MAX_SEARCHES: usize = 4;
 
 /// A sample that a relay has read.
 #[derive(Clone, Copy, Debug)]
@@ -183,7 +183,7 @@ impl RelayReader {
 
     /// How many samples were dropped with their ended publishers before a poll has reported them.
     pub(crate) fn lost_of_ended(&self) -> u64 {
-        self.data_reader.state.lock().queue.sources.ledger.lost_of_ended
+        self.data_reader.state.lock().queue.sources.counts.lost_of_ended
     }
 
     /// The publishers that may have changed since the last poll, including those that have left the registry.
@@ -251,7 +251,7 @@ impl RelayReader {
             if from > to {
                 return Ok(None);
             }
-            for _ in 0..SEARCHES {
+            for _ in 0..MAX_SEARCHES {
                 // Eviction takes only large samples, so any sample that still has its slot may be the first one left.
                 while from < to {
                     if let Some(found) = peek_at(samples, from, Some(out))? {
@@ -334,7 +334,7 @@ impl RelayReader {
         queue.sources.confirm(index, taken, arrived);
         let watermark = queue.sources[index].watermark();
         let taken = queue.sources.count_to(index, watermark);
-        queue.sources.ledger.count(taken, Fate::Delivered);
+        queue.sources.counts.add(taken, Fate::Delivered);
         queue.report_take_counts();
         queue.prune();
     }

@@ -12,7 +12,7 @@ use shoal_registry::Reliability;
 use shoal_shm::ring::SlotMeta;
 
 use super::fate::Fate;
-use super::remote_losses::Step;
+use super::remote_losses::MessageGap;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, Sources};
@@ -20,7 +20,7 @@ use crate::values::messages::{Related, Relayed};
 use crate::values::options::Start;
 
 /// How many remote publishers a reader remembers. It forgets first the publisher that has been silent longest.
-const ORIGINS: usize = 256;
+const MAX_ORIGINS: usize = 256;
 
 /// How much too old a message may seem, because its bridge has to estimate the remote clock.
 const AGE_ERROR_NS: u64 = 100_000_000;
@@ -53,21 +53,21 @@ impl Copies {
     /// Skips the next samples of the publisher at `index`, as long as they are copies.
     pub(super) fn skip_next(&mut self, sources: &mut Sources, index: usize) {
         while let Some(&(copy, fate)) = self.0.front().filter(|(copy, _)| *copy == sources[index].watermark() + 1) {
-            sources.pass(index, copy, fate);
+            sources.advance(index, copy, fate);
             self.0.pop_front();
         }
     }
 }
 
 #[derive(Default)]
-pub(super) struct RelayedSeen {
+pub(super) struct DuplicateFilter {
     /// For each remote publisher (its `origin`), the number of the last message that the reader has got.
     origins: Vec<(u32, u32)>,
     /// How many samples had been replaced when the reader got the last of these.
     replaced: u64,
 }
 
-impl RelayedSeen {
+impl DuplicateFilter {
     /// Skips the next samples of the publisher at `index`, as long as they are duplicates, or were published before
     /// a reader that wants no history has joined. Returns whether it skipped any.
     #[cold]
@@ -80,7 +80,7 @@ impl RelayedSeen {
             // A copy that was evicted is no loss.
             let Some(meta) = meta.or_else(|| samples.slot_of(sources, &sources[index], sequence)) else { break };
             let Some(fate) = self.fate_if_copy(&sources.setup, &meta, &mut None) else { break };
-            sources.pass(index, sequence, fate);
+            sources.advance(index, sequence, fate);
         }
         sources[index].watermark() != before
     }
@@ -94,7 +94,7 @@ impl RelayedSeen {
         let message = original.unwrap_or(marked);
         let is_older = message.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < setup.joined_at;
         if is_for_others || is_older && setup.start == Start::Now {
-            return Some(Fate::Unowed);
+            return Some(Fate::NotExpected);
         }
         let is_unread =
             previous.is_some_and(|it| it.origin == message.origin && is_up_to(message.sequence, it.sequence));
@@ -125,7 +125,7 @@ impl RelayedSeen {
         let missed = first_wanted.and_then(|next| Some(next.sequence.wrapping_sub(self.last_of(next.origin)?) - 1));
         let last_overwritten_copy = missed.map_or(0, |missed| (first - 1).saturating_sub(missed.into()));
         if last_overwritten_copy > source.watermark() {
-            sources.pass(index, last_overwritten_copy, Fate::Duplicate);
+            sources.advance(index, last_overwritten_copy, Fate::Duplicate);
         }
         copies
     }
@@ -149,7 +149,7 @@ impl RelayedSeen {
         previous = None;
         for sequence in unread {
             match fate_of(sources, sequence, &mut previous) {
-                Some(fate) => sources.pass(index, sequence, fate),
+                Some(fate) => sources.advance(index, sequence, fate),
                 None if wanted <= reach => break,
                 None => {
                     sources.skip_to(index, sequence);
@@ -163,7 +163,7 @@ impl RelayedSeen {
     /// How many of the unread samples that the reader wants are copies of such a sample of another publisher. Two bridges
     /// may publish the same message.
     #[cold]
-    pub(super) fn count_twins(&self, sources: &Sources, samples: &mut Samples) -> u64 {
+    pub(super) fn count_cross_source_copies(&self, sources: &Sources, samples: &mut Samples) -> u64 {
         let remote = || sources.ready().iter().map(|index| &sources[*index]).filter(|it| sources.may_have_copies(it));
         if remote().count() < 2 {
             return 0;
@@ -185,15 +185,15 @@ impl RelayedSeen {
 
     /// Remembers a sample that the user or a filter has got, if the sample came from another computer.
     #[inline]
-    pub(super) fn note(&mut self, sources: &mut Sources, index: usize, meta: &SlotMeta) {
+    pub(super) fn record(&mut self, sources: &mut Sources, index: usize, meta: &SlotMeta) {
         if sources[index].is_remote {
-            self.note_slow(sources, index, meta);
+            self.record_slow(sources, index, meta);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn note_slow(&mut self, sources: &mut Sources, index: usize, meta: &SlotMeta) {
+    fn record_slow(&mut self, sources: &mut Sources, index: usize, meta: &SlotMeta) {
         let Related::Relayed(marked) = Related::of_sample(meta) else { return };
         let early = self.early_copy(marked);
         let relayed @ Relayed { origin, sequence, .. } = early.unwrap_or(marked);
@@ -202,14 +202,14 @@ impl RelayedSeen {
         if self.has(&relayed) {
             return;
         }
-        let replaced = sources.ledger.fates().replaced;
+        let replaced = sources.counts.fates().replaced;
         if sources.setup.qos.reliability == Reliability::BestEffort {
             let gap = self.last_of(origin).map(|last| u64::from(sequence.wrapping_sub(last)) - 1);
-            sources.count_gap(index, Step { gap, replaced: replaced - self.replaced, is_early: early.is_some() });
+            sources.count_gap(index, MessageGap { gap, replaced: replaced - self.replaced, is_early: early.is_some() });
         }
         self.replaced = replaced;
         self.origins.retain(|(known, _)| *known != origin);
-        if self.origins.len() == ORIGINS {
+        if self.origins.len() == MAX_ORIGINS {
             self.origins.remove(0);
         }
         self.origins.push((origin, sequence));

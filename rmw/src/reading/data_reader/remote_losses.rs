@@ -48,26 +48,26 @@ impl RemoteLosses {
 
     /// A best-effort reader has come to a message. Returns how many losses it has to count that the proxy has not
     /// reported. Call [`take_new`](Self::take_new) first, so that each gap counts once, whichever shows it first.
-    pub(super) fn pass(&mut self, step: Step) -> u64 {
-        let Some(gap) = step.gap else {
+    pub(super) fn on_message(&mut self, between: MessageGap) -> u64 {
+        let Some(gap) = between.gap else {
             self.ahead = 0;
             self.before_gaps = 0;
             return 0;
         };
         let counted = gap.min(self.before_gaps);
         self.before_gaps -= counted;
-        if !step.is_early {
+        if !between.is_early {
             self.ahead = 0;
             return 0;
         }
         self.ahead += gap - counted + 1;
-        (gap - counted).saturating_sub(step.replaced)
+        (gap - counted).saturating_sub(between.replaced)
     }
 }
 
 /// What lies between two messages that a reader has got from a remote publisher.
 #[derive(Clone, Copy)]
-pub(super) struct Step {
+pub(super) struct MessageGap {
     /// How many numbers are missing. `None`: there was no earlier message.
     pub(super) gap: Option<u64>,
     /// How many messages newer ones have replaced meanwhile.

@@ -83,16 +83,16 @@ impl Samples {
                 Some(visitor(meta, Incoming::of(&meta, body)))
             });
             let miss = match found {
-                Ok(found) => return memory.stayed_whole().map(|()| found),
+                Ok(found) => return memory.check_not_truncated().map(|()| found),
                 Err(miss) => *self.last_miss.insert(miss),
             };
             // A data writer keeps the segment of a sample that this reader has announced.
             if matches!(miss, ReadError::Invalid(_)) && memory.is_missing() && is_registered(sources, source) {
                 sources.registry.file_check().report_removed_segment(source.context_id);
             } else {
-                memory.granted()?;
+                memory.check_mapped()?;
             }
-            hazard.granted()?;
+            hazard.check_acquired()?;
         }
         visitor.map_or(Ok(None), |visitor| self.visit_outside_ring(sources, source, sequence, visitor))
     }
@@ -125,7 +125,7 @@ impl Samples {
             if found.is_some() {
                 return Ok(found);
             }
-            memory.granted()?;
+            memory.check_mapped()?;
         }
         visitor.map_or(Ok(None), |visitor| self.journals.visit(sources, source, sequence, visitor))
     }
@@ -148,7 +148,7 @@ impl Samples {
         let Some(cell) = sources.cell(source) else { return Ok(None) };
         let memory = self.views.memory(source.context_id, sources.setup.context.peers());
         match ring::read_meta(&memory, cell.ring(), source.in_ring(sequence)) {
-            None => memory.granted()?,
+            None => memory.check_mapped()?,
             meta => return Ok(meta),
         }
         Ok(self.stored(sources, source, sequence)?.map(|stored| stored.meta))
@@ -251,7 +251,7 @@ impl Samples {
         let memory = self.views.memory(source.context_id, sources.setup.context.peers());
         self.keys.entry(source.id).or_default().update(&memory, table, source.in_ring(head));
         // A sample that could not be mapped looks like one that is gone, so the list has to be made again.
-        memory.granted().inspect_err(|_| self.keys.entry(source.id).or_default().clear())
+        memory.check_mapped().inspect_err(|_| self.keys.entry(source.id).or_default().clear())
     }
 
     /// Where a sample is in its source's table. `None`: it is not there, or the source has no keys.

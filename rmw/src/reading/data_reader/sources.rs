@@ -10,7 +10,7 @@
 
 mod acknowledgements;
 mod classes;
-mod ledger;
+mod counts;
 mod list;
 mod source;
 mod window;
@@ -23,11 +23,11 @@ use shoal_registry::{Found, HotCell, KnownSlot, KEEP_ALL_DEPTH};
 
 use super::fate::Fate;
 use super::hooks::Hooks;
-use super::remote_losses::Step;
+use super::remote_losses::MessageGap;
 use super::setup::ReaderSetup;
 use acknowledgements::{Acknowledgements, Arrival};
 use classes::ActiveClasses;
-use ledger::Ledger;
+use counts::SampleCounts;
 use list::{ScanResult, SourceList};
 use window::Window;
 
@@ -49,7 +49,7 @@ pub(super) struct Sources {
     pub(super) own_slot: KnownSlot,
     pub(super) hooks: Hooks,
     pub(super) window: Window,
-    pub(super) ledger: Ledger,
+    pub(super) counts: SampleCounts,
     /// The topic's change counter at the last full scan. `None`: the reader has to scan again in any case.
     pub(super) generation: Option<u64>,
     /// A scan has found a data writer that passes on messages from another computer.
@@ -78,7 +78,7 @@ impl Sources {
             own_slot: KnownSlot::new(setup.slot),
             hooks: Hooks::UNDECIDED,
             window: Window::new(&setup),
-            ledger: Ledger::new(setup.clone()),
+            counts: SampleCounts::new(setup.clone()),
             generation: None,
             has_remote: false,
             has_lifespan: false,
@@ -137,8 +137,8 @@ impl Sources {
         self.list[index].journal = journal;
     }
 
-    pub(super) fn mute(&mut self, index: usize) {
-        self.list[index].status = SourceStatus::Muted;
+    pub(super) fn ignore(&mut self, index: usize) {
+        self.list[index].status = SourceStatus::Ignored;
     }
 
     pub(super) fn find_keyed(&mut self) {
@@ -181,9 +181,9 @@ impl Sources {
         self.active() & 1 << source.id.class() != 0
     }
 
-    /// See [`ActiveClasses::news`].
-    pub(super) fn news(&self) -> u64 {
-        self.active.news()
+    /// See [`ActiveClasses::activations`].
+    pub(super) fn activations(&self) -> u64 {
+        self.active.activations()
     }
 
     /// See [`ActiveClasses::take_marks`].
@@ -285,9 +285,9 @@ impl Sources {
 impl Sources {
     /// Moves the watermark up to sample `last`, and updates the table of acknowledgements.
     #[inline(always)]
-    pub(super) fn pass(&mut self, index: usize, last: u64, fate: Fate) {
+    pub(super) fn advance(&mut self, index: usize, last: u64, fate: Fate) {
         self.hide_from_waits(index, last);
-        self.pass_hidden(index, last, fate);
+        self.advance_hidden(index, last, fate);
     }
 
     /// Keeps waits from reporting the samples up to `last` without the reader's lock.
@@ -299,9 +299,9 @@ impl Sources {
         }
     }
 
-    /// The rest of [`pass`](Self::pass), after [`hide_from_waits`](Self::hide_from_waits).
+    /// The rest of [`advance`](Self::advance), after [`hide_from_waits`](Self::hide_from_waits).
     #[inline(always)]
-    pub(super) fn pass_hidden(&mut self, index: usize, last: u64, fate: Fate) {
+    pub(super) fn advance_hidden(&mut self, index: usize, last: u64, fate: Fate) {
         let source = &mut self.list[index];
         let count = last - source.watermark;
         match fate {
@@ -318,23 +318,27 @@ impl Sources {
         }
         source.watermark = last;
         self.acknowledge(index);
-        self.ledger.count(count, fate);
+        self.counts.add(count, fate);
     }
 
-    /// Works like [`pass`](Self::pass), but the reader has no claim to the samples that were sent before it joined.
-    pub(super) fn pass_live(&mut self, index: usize, last: u64, fate: Fate) {
+    /// Works like [`advance`](Self::advance), but the reader has no claim to the samples that were sent before it joined.
+    pub(super) fn advance_live(&mut self, index: usize, last: u64, fate: Fate) {
         let source = &self.list[index];
-        if source.watermark < source.bound && !source.is_history_owed {
-            self.pass(index, last.min(source.bound), Fate::Unowed);
+        if source.watermark < source.bound && !source.expects_history {
+            self.advance(index, last.min(source.bound), Fate::NotExpected);
         }
-        self.pass(index, last, fate);
+        self.advance(index, last, fate);
     }
 
     /// Skips all samples up to `last`, because more samples came than are kept.
     #[cold]
     #[inline(never)]
     pub(super) fn skip_to(&mut self, index: usize, last: u64) {
-        self.pass(index, last, if self.window.filters_all { Fate::Unfiltered } else { self.window.fate_of_surplus() });
+        self.advance(
+            index,
+            last,
+            if self.window.filters_all { Fate::Unfiltered } else { self.window.fate_of_surplus() },
+        );
     }
 
     /// Returns whether the samples just before the next one were gone before the filter saw them, and forgets that.
@@ -394,7 +398,7 @@ impl Sources {
     /// Gives a sample its fate that leaves the filter's queue. Of its source, the queue still has the samples from
     /// `waiting` on, and has no copy of those from `unsaved` on.
     pub(super) fn dequeue(&mut self, source: SourceId, waiting: Option<u64>, unsaved: Option<u64>, fate: Fate) {
-        self.ledger.dequeue(fate);
+        self.counts.dequeue(fate);
         if let Some(index) = self.find(source).filter(|index| self.list[*index].is_reading()) {
             self.list[index].waiting = waiting;
             self.list[index].unsaved = unsaved;
@@ -402,21 +406,21 @@ impl Sources {
         }
     }
 
-    /// See [`Ledger::count_dropped`].
+    /// See [`SampleCounts::count_dropped`].
     pub(super) fn count_dropped(&mut self) {
-        if self.ledger.count_dropped(&mut self.list, &self.window) {
+        if self.counts.count_dropped(&mut self.list, &self.window) {
             self.invalidate();
         }
     }
 
-    /// See [`Ledger::count_lost_on_the_way`].
+    /// See [`SampleCounts::count_lost_on_the_way`].
     pub(super) fn count_lost_on_the_way(&mut self, classes: u64) {
-        self.ledger.count_lost_on_the_way(&mut self.list, classes);
+        self.counts.count_lost_on_the_way(&mut self.list, classes);
     }
 
-    /// See [`Ledger::count_gap`].
-    pub(super) fn count_gap(&mut self, index: usize, step: Step) {
-        self.ledger.count_gap(&mut self.list[index], step);
+    /// See [`SampleCounts::count_gap`].
+    pub(super) fn count_gap(&mut self, index: usize, between: MessageGap) {
+        self.counts.count_gap(&mut self.list[index], between);
     }
 }
 
@@ -439,7 +443,7 @@ impl Sources {
     }
 
     /// Tells the publishers that the reader has copies of all samples that have passed the filter.
-    pub(super) fn note_all_saved(&mut self) {
+    pub(super) fn mark_all_saved(&mut self) {
         for index in 0..self.list.len() {
             if self.list[index].unsaved.take().is_some() {
                 self.acknowledge(index);
@@ -497,7 +501,7 @@ impl Sources {
         self.list.update(|source| source.id.slot().is_some(), |_, _| ());
         for index in 0..self.list.len() {
             let source = &mut self.list[index];
-            if !source.is_muted() {
+            if !source.is_ignored() {
                 source.watermark = source.watermark.min(source.bound.saturating_sub(1));
                 self.activate(index);
             }
@@ -510,7 +514,7 @@ impl Sources {
     /// its computer. If `taken` is `None`, the relay forgets the source.
     pub(super) fn confirm(&mut self, index: usize, taken: Option<u64>, arrived: u64) {
         let source = &mut self.list[index];
-        if !source.is_muted() {
+        if !source.is_ignored() {
             source.status = if taken.is_some() { SourceStatus::Reading } else { SourceStatus::Forgotten };
         }
         source.watermark = taken.unwrap_or(source.watermark);

@@ -28,7 +28,7 @@ pub(super) struct ReaderState {
     has_demand: bool,
     /// A lower bound for the reader's history depth. A lock-step run (a deterministic replay) raises it, so that no
     /// sample is skipped.
-    least_depth: u32,
+    min_depth: u32,
 }
 
 /// How samples reach the user.
@@ -42,7 +42,7 @@ pub(super) enum TakeMode {
 
 impl ReaderState {
     pub(super) fn new(queue: SampleQueue) -> Self {
-        Self { queue, take_mode: TakeMode::Direct, has_demand: false, least_depth: 1 }
+        Self { queue, take_mode: TakeMode::Direct, has_demand: false, min_depth: 1 }
     }
 
     /// Decides what all takes and waits need until the reader or its data writers change.
@@ -81,7 +81,7 @@ impl ReaderState {
             self.queue.report_take_counts();
             if result.is_err() && self.queue.counter.is_on {
                 let sources = &self.queue.sources;
-                sources.setup.arrived.note_failed_take(&sources.registry, sources.ledger.fates().delivered);
+                sources.setup.arrived.record_failed_take(&sources.registry, sources.counts.fates().delivered);
             }
         }
         if self.queue.sources.hooks == Hooks::UNDECIDED {
@@ -94,7 +94,7 @@ impl ReaderState {
     fn take_filtered(&mut self, read: ReadOne<'_>) -> Result<Option<Taken>> {
         let TakeMode::Filtered(filtered) = &mut self.take_mode else { return Ok(None) };
         let taken = filtered.take(&mut self.queue, read);
-        self.settle();
+        self.update_filter_mode();
         taken
     }
 
@@ -122,9 +122,9 @@ impl ReaderState {
     }
 
     /// Lets a filter see the samples that have arrived.
-    pub(super) fn keep_filter_up(&mut self) {
+    pub(super) fn run_filter(&mut self) {
         if let TakeMode::Filtered(filtered) = &mut self.take_mode {
-            filtered.keep_up(&mut self.queue);
+            filtered.filter_and_save(&mut self.queue);
         }
     }
 
@@ -154,25 +154,25 @@ impl ReaderState {
             TakeMode::Work(work) => _ = work.update(queue),
             TakeMode::Direct | TakeMode::Filtered(_) => queue.prune(),
         }
-        queue.streams.note_all(&queue.sources);
+        queue.streams.record_all(&queue.sources);
     }
 
     pub(super) fn set_filter(&mut self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
         let demand = filter.as_ref().and_then(|filter| filter.portable()).map(Demand::Filter);
         match &mut self.take_mode {
-            TakeMode::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
+            TakeMode::Work(_) if filter.is_some() => return invalid(WORK_CONFLICT),
             TakeMode::Work(_) => return Ok(()),
             TakeMode::Filtered(filtered) => filtered.set(filter),
             TakeMode::Direct => self.take_mode = filter.map(Filtered::new).map_or(TakeMode::Direct, TakeMode::Filtered),
         }
         self.set_demand(demand);
-        self.settle();
+        self.update_filter_mode();
         Ok(())
     }
 
     /// Returns to direct delivery when the filter was removed and the samples that passed it were taken.
     #[inline(never)]
-    fn settle(&mut self) {
+    fn update_filter_mode(&mut self) {
         if let TakeMode::Filtered(filtered) = &self.take_mode {
             // Treat all filtered samples as counted for the user's callback. Otherwise direct delivery would later
             // report the rejected samples as new.
@@ -193,7 +193,7 @@ impl ReaderState {
         let SampleQueue { sources, bounds, .. } = &mut self.queue;
         let unbounded = match self.take_mode {
             TakeMode::Filtered(_) => filter::window(sources.window.depth),
-            TakeMode::Direct | TakeMode::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
+            TakeMode::Direct | TakeMode::Work(_) => sources.setup.depth_per_writer.max(self.min_depth).into(),
         };
         bounds.set_window(sources, unbounded);
         // Bounds count all samples, and in a lock-step run the window has room for all.
@@ -201,7 +201,7 @@ impl ReaderState {
         if has_filter {
             sources.setup.losses.expect_unwanted();
         }
-        sources.set_filters_all(has_filter && !sources.window.is_bounded && self.least_depth == 1);
+        sources.set_filters_all(has_filter && !sources.window.is_bounded && self.min_depth == 1);
     }
 
     /// Tells network bridges which samples the reader wants. `None`: all samples.
@@ -234,7 +234,7 @@ impl ReaderState {
     pub(super) fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
         let ReaderState { queue, take_mode, .. } = self;
         // Also after a shutdown, or a moment that has passed would keep the callback thread awake.
-        queue.sources.setup.arrived.repeat_if_due(queue.sources.ledger.fates().delivered);
+        queue.sources.setup.arrived.repeat_if_due(queue.sources.counts.fates().delivered);
         if !context.is_usable() {
             queue.counter.is_incomplete = false;
             return ArrivalCount { arrived: queue.sources.setup.arrived.get(), available: 0 };
@@ -291,13 +291,13 @@ impl QueueDepth for EndpointLock<ReaderState> {
         if !setup.context.is_usable() {
             return;
         }
-        state.least_depth = if on { KEEP_ALL_DEPTH } else { 1 };
-        state.queue.sources.window.depth = setup.depth.max(state.least_depth).into();
+        state.min_depth = if on { KEEP_ALL_DEPTH } else { 1 };
+        state.queue.sources.window.depth = setup.depth.max(state.min_depth).into();
         state.update_window();
     }
 }
 
-pub(super) const ONLY_WORK: &str =
+pub(super) const WORK_CONFLICT: &str =
     "a subscription that shares work neither filters nor holds credit; create another one";
 
 #[cold]

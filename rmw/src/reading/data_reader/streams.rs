@@ -30,7 +30,7 @@ pub struct StreamEvent {
 
 /// The most events that are kept for a user who takes none. Further events are recorded when the user has made room. If
 /// a publisher leaves the registry before that, its end replaces the oldest event.
-const EVENTS_KEPT: usize = 1024;
+const MAX_EVENTS: usize = 1024;
 
 /// How far the events of one source are recorded.
 #[derive(Clone, Copy, PartialEq)]
@@ -46,7 +46,7 @@ pub(super) struct Streams {
     events: VecDeque<StreamEvent>,
     /// How many events were ever recorded.
     total: u64,
-    /// The value of `total` at the last call of `has_news` in which `report` was true.
+    /// The value of `total` at the last call of `has_new_event` in which `report` was true.
     reported: u64,
     /// The outcome of the next event for the whole topic: `Broken` if a stream has broken since the last such event, or
     /// else `EndOfStream`. `None`: no stream has ended since then.
@@ -79,12 +79,12 @@ impl Streams {
     }
 
     /// Whether an event is waiting, and one was recorded since the last call in which `report` was true.
-    pub(super) fn has_news(&mut self, report: bool) -> bool {
-        let has_news = self.total > self.reported && !self.events.is_empty();
+    pub(super) fn has_new_event(&mut self, report: bool) -> bool {
+        let has_new_event = self.total > self.reported && !self.events.is_empty();
         if report {
             self.reported = self.total;
         }
-        has_news
+        has_new_event
     }
 
     pub(super) fn count(&self) -> ArrivalCount {
@@ -93,16 +93,16 @@ impl Streams {
 
     /// Records the events of a source whose earlier samples have all been read.
     #[inline]
-    pub(super) fn note_end(&mut self, sources: &Sources, source: &Source) {
+    pub(super) fn record_events(&mut self, sources: &Sources, source: &Source) {
         if sources.setup.watches_streams() && !self.has_ended(source) {
-            self.note_end_slow(sources, source);
+            self.record_events_slow(sources, source);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn note_end_slow(&mut self, sources: &Sources, source: &Source) {
-        self.note_days(&sources.registry, source, source.taken());
+    fn record_events_slow(&mut self, sources: &Sources, source: &Source) {
+        self.record_days(&sources.registry, source, source.taken());
         // The ending is loaded first, because the last sample may have come since the caller checked for samples.
         let ending = ending_of(&sources.registry, source);
         if let Some(ending) = ending.filter(|_| !self.is_full() && !sources.has_unread(source)) {
@@ -112,9 +112,9 @@ impl Streams {
     }
 
     /// Records the remaining events of a source that has left the registry.
-    pub(super) fn note_gone(&mut self, setup: &ReaderSetup, source: &Source) {
+    pub(super) fn on_source_gone(&mut self, setup: &ReaderSetup, source: &Source) {
         if setup.watches_streams() && !self.has_ended(source) {
-            self.note_days(setup.context.registry(), source, u64::MAX);
+            self.record_days(setup.context.registry(), source, u64::MAX);
             if let Some(ending) = ending_of(setup.context.registry(), source) {
                 self.record_ending(source, ending);
             }
@@ -124,16 +124,16 @@ impl Streams {
 
     /// Records the events of all sources. Then records the end of the whole topic if no publisher is left, and at least
     /// one publisher has finished or broken its stream.
-    pub(super) fn note_all(&mut self, sources: &Sources) {
+    pub(super) fn record_all(&mut self, sources: &Sources) {
         self.make_room(sources);
         for source in sources.iter() {
-            self.note_end(sources, source);
+            self.record_events(sources, source);
         }
-        if sources.ledger.has_cut_stream.take() {
+        if sources.counts.has_cut_stream.take() {
             self.worst = Some(Outcome::Broken);
         }
         let Some(outcome) = self.worst.filter(|_| !self.is_full()) else { return };
-        let mut open = sources.iter().filter(|source| !source.is_muted() && !self.has_ended(source));
+        let mut open = sources.iter().filter(|source| !source.is_ignored() && !self.has_ended(source));
         if !open.any(|source| sources.is_in_graph(source) || sources.has_unread(source)) {
             self.worst = None;
             self.record(StreamEvent { outcome, publisher: None, last_sequence: 0 });
@@ -141,13 +141,13 @@ impl Streams {
     }
 
     /// Records the ends of the days whose samples are all at or below `read`.
-    fn note_days(&mut self, registry: &Registry, source: &Source, read: u64) {
+    fn record_days(&mut self, registry: &Registry, source: &Source, read: u64) {
         let known = self.recorded.get(&source.id).copied().unwrap_or(Recorded::Days(source.days_before));
         let (Recorded::Days(known), Some(slot)) = (known, source.id.slot()) else { return };
         let Some(days) = registry.endings().days_after(slot, source.context_id, known) else { return };
         for day in known + 1..=days.count {
             let last_sequence = source.base() + days.end_of(day);
-            if source.is_muted() || self.is_full() || last_sequence > read {
+            if source.is_ignored() || self.is_full() || last_sequence > read {
                 return;
             }
             self.recorded.insert(source.id, Recorded::Days(day));
@@ -157,7 +157,7 @@ impl Streams {
 
     fn record_ending(&mut self, source: &Source, ending: Ending) {
         let (outcome, last) = match ending {
-            _ if source.is_muted() => return,
+            _ if source.is_ignored() => return,
             Ending::Finished(last) if !source.is_cut_short => (Outcome::EndOfStream, last),
             Ending::Finished(last) | Ending::Broken(last) => (Outcome::Broken, last),
         };
@@ -179,7 +179,7 @@ impl Streams {
     }
 
     fn is_full(&self) -> bool {
-        self.events.len() >= EVENTS_KEPT
+        self.events.len() >= MAX_EVENTS
     }
 }
 

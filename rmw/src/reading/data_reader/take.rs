@@ -17,7 +17,7 @@ use super::bounds::{self, BoundsCheck};
 use super::discovery::Scan;
 use super::fate::{Fate, LossCause};
 use super::hooks::Hooks;
-use super::relayed::RelayedSeen;
+use super::relayed::DuplicateFilter;
 use super::samples::{ReadResult, Samples};
 use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread};
 use super::streams::{HeldCredit, Streams};
@@ -70,7 +70,7 @@ pub(super) struct SampleQueue {
     pub(super) counter: ArrivalCounter,
     pub(super) bounds: BoundsCheck,
     pub(super) credit: Option<HeldCredit>,
-    pub(super) relayed: RelayedSeen,
+    pub(super) relayed: DuplicateFilter,
     pub(super) streams: Streams,
     /// The sources of [`for_oldest`](Self::for_oldest). It is kept, so that a take allocates nothing.
     by_time: BinaryHeap<Reverse<(SendTime, usize)>>,
@@ -88,7 +88,7 @@ impl SampleQueue {
             counter: ArrivalCounter::default(),
             bounds: BoundsCheck::default(),
             credit: None,
-            relayed: RelayedSeen::default(),
+            relayed: DuplicateFilter::default(),
             streams: Streams::default(),
             by_time: BinaryHeap::new(),
             last_full_scan: None,
@@ -150,13 +150,13 @@ impl SampleQueue {
         self.sources.hide_from_waits(index, sequence);
         let meta = match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
             Some(Ok(meta)) => meta,
-            Some(Err(error)) => return self.pass_refused(index, sequence, error).map(|()| false),
-            None => return self.pass_unreadable(index, sequence).map(|()| false),
+            Some(Err(error)) => return self.skip_refused(index, sequence, error).map(|()| false),
+            None => return self.skip_unreadable(index, sequence).map(|()| false),
         };
         if hooks.has(Hooks::REPORTS) {
             self.hold_credit(index, sequence);
         }
-        self.sources.pass_hidden(index, sequence, Fate::Delivered);
+        self.sources.advance_hidden(index, sequence, Fate::Delivered);
         if is_last && hooks == Hooks::NONE {
             self.sources.deactivate(self.sources.active());
         }
@@ -166,9 +166,9 @@ impl SampleQueue {
 
     /// Moves past a sample for which the user's sink has failed. Returns the error, unless the sample counts as lost.
     #[cold]
-    fn pass_refused(&mut self, index: usize, sequence: u64, error: Error) -> Result<()> {
+    fn skip_refused(&mut self, index: usize, sequence: u64, error: Error) -> Result<()> {
         let fate = Fate::of_refused(&error, &self.sources.setup);
-        self.sources.pass(index, sequence, fate);
+        self.sources.advance(index, sequence, fate);
         if fate == Fate::Delivered {
             return Err(error);
         }
@@ -232,7 +232,7 @@ impl SampleQueue {
                 if time != SendTime::Unmappable {
                     queue.sources.skip_to(index, queue.sources[index].watermark() + 1);
                     queue.skip_relayed(index);
-                    queue.sources.ledger.warn_if_left_out(&queue.sources, index, queue.sources.window.depth);
+                    queue.sources.counts.warn_if_history_skipped(&queue.sources, index, queue.sources.window.depth);
                 }
                 Ok(time != SendTime::Unmappable)
             };
@@ -264,17 +264,17 @@ impl SampleQueue {
             wanted = wanted.saturating_add(unread);
         }
         sources.find_ready();
-        wanted.saturating_sub(relayed.count_twins(sources, samples))
+        wanted.saturating_sub(relayed.count_cross_source_copies(sources, samples))
     }
 
-    /// Calls `pass` up to `count` times, each time with the source whose next sample is the oldest, among the
-    /// [ready](Sources::ready) sources that `is_chosen`. `pass` moves the source's watermark, and returns whether to go
-    /// on. Returns false if `pass` has stopped, or has caused a scan.
+    /// Calls `visit` up to `count` times, each time with the source whose next sample is the oldest, among the
+    /// [ready](Sources::ready) sources that `is_chosen`. `visit` moves the source's watermark, and returns whether to go
+    /// on. Returns false if `visit` has stopped, or has caused a scan.
     pub(super) fn for_oldest(
         &mut self,
         count: u64,
         is_chosen: impl Fn(&Sources, &Source) -> bool,
-        mut pass: impl FnMut(&mut Self, usize, SendTime) -> Result<bool>,
+        mut visit: impl FnMut(&mut Self, usize, SendTime) -> Result<bool>,
     ) -> Result<bool> {
         self.by_time.clear();
         for &index in self.sources.ready().iter().filter(|index| is_chosen(&self.sources, &self.sources[**index])) {
@@ -283,9 +283,9 @@ impl SampleQueue {
         for _ in 0..count {
             let Some(Reverse((time, index))) = self.by_time.pop() else { break };
             let watermark = (self.sources[index].id, self.sources[index].watermark());
-            let goes_on = pass(self, index, time)?;
+            let continues = visit(self, index, time)?;
             let source = self.sources.get(index).filter(|it| it.id == watermark.0 && it.watermark() > watermark.1);
-            let Some(source) = source.filter(|_| goes_on) else { return Ok(false) };
+            let Some(source) = source.filter(|_| continues) else { return Ok(false) };
             if self.sources.is_behind(source) {
                 self.by_time.push(Reverse((self.samples.next_send_time(&self.sources, source), index)));
             }
@@ -296,7 +296,7 @@ impl SampleQueue {
     /// Skips the samples that the user must not get, and deactivates the classes that have nothing unread.
     pub(super) fn prune(&mut self) {
         self.skip_unwanted();
-        self.sources.deactivate_read(|sources, source| self.streams.note_end(sources, source));
+        self.sources.deactivate_read(|sources, source| self.streams.record_events(sources, source));
     }
 
     /// Skips the samples that have expired, that came from another computer before, that newer samples of their keys
@@ -359,7 +359,7 @@ impl SampleQueue {
                 None => samples.find_expired(sources, source, &is_expired),
             };
             let Some(last) = last else { return };
-            sources.pass_live(index, last, Fate::Expired);
+            sources.advance_live(index, last, Fate::Expired);
         }
     }
 
@@ -372,7 +372,7 @@ impl SampleQueue {
     /// Moves past a sample that could not be read, unless the cause was a journal that the reader did not know yet. The
     /// indices of the sources may then have changed.
     #[cold]
-    pub(super) fn pass_unreadable(&mut self, index: usize, sequence: u64) -> Result<()> {
+    pub(super) fn skip_unreadable(&mut self, index: usize, sequence: u64) -> Result<()> {
         let source = &self.sources[index];
         if journal::has_unread_notice(&self.sources, source) {
             let id = source.id;
@@ -380,14 +380,14 @@ impl SampleQueue {
             return journal::check_not_postponed(&self.sources, id);
         }
         if self.sources.reads_by_key(source) {
-            keyed::pass_missing(&mut self.sources, &mut self.samples, index, sequence);
+            keyed::skip_missing(&mut self.sources, &mut self.samples, index, sequence);
             return Ok(());
         }
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
         // A reader with such bounds is shed instead, but a publisher promises only as much history as it still has.
         let sheds = self.sources.window.overflow == Overflow::Shed;
         let fate = if sheds {
-            Fate::Unowed
+            Fate::NotExpected
         } else {
             let cause = self.samples.cause_of_miss(&self.sources, source);
             self.sources.window.fate_of_unreadable(source, self.sources.head(source), sequence, cause)
@@ -395,9 +395,9 @@ impl SampleQueue {
         if sequence > source.bound {
             bounds::defer_shedding(&mut self.sources, &mut self.streams, index);
         }
-        self.sources.pass(index, sequence, fate);
+        self.sources.advance(index, sequence, fate);
         if last > sequence && fate == Fate::Lost(LossCause::Journal) {
-            self.sources.pass(index, last, fate);
+            self.sources.advance(index, last, fate);
         } else if last > sequence {
             self.sources.skip_to(index, last);
         }
@@ -419,7 +419,7 @@ impl SampleQueue {
     #[inline(always)]
     pub(super) fn describe(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
         if self.sources.hooks.has(Hooks::REPORTS) {
-            self.relayed.note(&mut self.sources, index, &meta);
+            self.relayed.record(&mut self.sources, index, &meta);
         }
         let source = &self.sources[index];
         self.last_received = self.last_received.max(meta.sent_at);
@@ -433,7 +433,7 @@ impl SampleQueue {
             meta,
             sequence,
             received,
-            reception: self.sources.ledger.fates().delivered,
+            reception: self.sources.counts.fates().delivered,
             source: id,
             endpoint,
             context_id,
@@ -442,7 +442,7 @@ impl SampleQueue {
 
     /// When the newest sample that was taken counts as received, in ns of CLOCK_MONOTONIC.
     pub(super) fn last_received(&self) -> Option<u64> {
-        (self.sources.ledger.fates().delivered > 0).then_some(self.last_received)
+        (self.sources.counts.fates().delivered > 0).then_some(self.last_received)
     }
 
     /// Shows observers of the domain how many samples were taken and missed. A service reports nothing, because its
@@ -450,7 +450,7 @@ impl SampleQueue {
     #[inline(always)]
     pub(super) fn report_take_counts(&self) {
         if self.sources.setup.is_subscription() {
-            let fates = self.sources.ledger.fates();
+            let fates = self.sources.counts.fates();
             self.sources
                 .own_cell()
                 .store_take_counts(TakeCounts { taken: fates.delivered as u32, missed: fates.missed() as u32 });

@@ -9,7 +9,7 @@ use super::*;
 use crate::domain::callbacks::interface::Callback;
 use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained};
 use crate::entities::client::Client;
-use crate::entities::endpoint::{enter, Entry};
+use crate::entities::endpoint::{register, EndpointSpec};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
 use crate::entities::service::Service;
@@ -40,7 +40,7 @@ fn channel() -> Channel {
 }
 
 fn slot(node: &Arc<Node>, kind: Kind, qos: &Qos) -> SlotId {
-    enter(node, Entry { kind, name: "/t", ty: &ty(), qos, flags: 0 }).expect("a slot").slot
+    register(node, EndpointSpec { kind, name: "/t", ty: &ty(), qos, flags: 0 }).expect("a slot").slot
 }
 
 fn joined(node: &Arc<Node>, qos: Qos, depth: u32) -> DataReader {

@@ -19,7 +19,7 @@ use crate::values::error::{Error, Result};
 use crate::values::messages::Sink;
 
 /// How many items one call may try to claim without success before it returns nothing.
-const TRIES: usize = 64;
+const MAX_TRIES: usize = 64;
 
 /// An item that was claimed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,12 +106,12 @@ impl Work {
     /// Claims the oldest free item, and reads it. An item that cannot be deserialized is acknowledged. If the sink
     /// fails for another reason, the item is given back.
     pub(super) fn claim(&mut self, queue: &mut SampleQueue, sink: Sink<'_>) -> Result<Option<(Taken, WorkItem)>> {
-        for _ in 0..TRIES {
+        for _ in 0..MAX_TRIES {
             queue.poll();
             queue.scan().if_changed();
             let updated = self.update(queue);
             let Some((index, sequence, free)) = self.find_free(&queue.sources) else {
-                return updated.map(|()| None).map_err(|(index, error)| mute_if_damaged(queue, index, error));
+                return updated.map(|()| None).map_err(|(index, error)| ignore_if_damaged(queue, index, error));
             };
             if let Some(claimed) = self.try_claim(queue, index, sequence, free, sink)? {
                 return Ok(Some(claimed));
@@ -158,7 +158,7 @@ impl Work {
         let source = &sources[index];
         // Skip a publisher that has sent nothing: the table of its work queue is sure to exist only after the first
         // item.
-        let Some(head) = sources.head(source).filter(|head| *head > 0 && !source.is_muted()) else { return Ok(()) };
+        let Some(head) = sources.head(source).filter(|head| *head > 0 && !source.is_ignored()) else { return Ok(()) };
         let result = match self.producer(&sources.registry, source) {
             Ok(Some(Producer { table: Some(table), done, .. })) => {
                 // Items that were sent before this reader joined are work, too. So the watermark may move back.
@@ -172,7 +172,7 @@ impl Work {
             }
             Ok(_) => {
                 if head > source.watermark() {
-                    sources.pass(index, head, Fate::Unowed);
+                    sources.advance(index, head, Fate::NotExpected);
                 }
                 Ok(())
             }
@@ -237,19 +237,19 @@ impl Work {
             Ok(Some(meta)) => {
                 self.claimed.push(item);
                 self.turn = index + 1;
-                queue.sources.ledger.count(1, Fate::Delivered);
+                queue.sources.counts.add(1, Fate::Delivered);
                 Ok(Some((queue.describe(index, sequence, meta), item)))
             }
             // The item is no message of the type, or is gone. Another consumer could not read it either.
             Err(error @ Error::Decode(_)) => {
                 acknowledge(sources, table, &item);
-                queue.sources.ledger.count(1, Fate::of_refused(&error, &queue.sources.setup));
+                queue.sources.counts.add(1, Fate::of_refused(&error, &queue.sources.setup));
                 Ok(None)
             }
             Ok(None) => {
                 acknowledge(sources, table, &item);
                 let cause = queue.samples.cause_of_miss(sources, &sources[index]);
-                queue.sources.ledger.count(1, Fate::Lost(cause));
+                queue.sources.counts.add(1, Fate::Lost(cause));
                 Ok(None)
             }
             Err(error) => {
@@ -274,7 +274,7 @@ fn free_items<'a>(
     table: &'a Table,
     next_lease_end: &'a mut Option<u64>,
 ) -> impl Iterator<Item = (u64, Claim)> + 'a {
-    let (head, clock) = (sources.head(source).filter(|_| !source.is_muted()).unwrap_or(0), table.clock());
+    let (head, clock) = (sources.head(source).filter(|_| !source.is_ignored()).unwrap_or(0), table.clock());
     // Check at most one window of items, because a broken publisher may claim any number as its newest.
     let items = (source.watermark() + 1..=head).take(table.window() as usize);
     items.map_while(|item| Some((item, table.cell(item)?))).filter_map(move |(item, cell)| {
@@ -322,9 +322,9 @@ fn give_back(registry: &Registry, table: &Table, item: &WorkItem) -> bool {
 }
 
 /// Stops reading a damaged queue, so that the user gets its error only once. Returns the error.
-fn mute_if_damaged(queue: &mut SampleQueue, index: usize, error: Error) -> Error {
+fn ignore_if_damaged(queue: &mut SampleQueue, index: usize, error: Error) -> Error {
     if matches!(error, Error::DamagedQueue { .. }) {
-        queue.sources.mute(index);
+        queue.sources.ignore(index);
         queue.prune();
         // The next count has to check whether another queue is damaged.
         queue.counter.is_incomplete = false;

@@ -11,32 +11,32 @@ use shoal_shm::sync::Ordering;
 use super::notifier::Notifier;
 use super::state::first_key;
 use super::thread;
-use crate::domain::callbacks::interface::{wake_thread, CallbackKind, CallbackPlace, Callbacks, Key, NewCallback};
+use crate::domain::callbacks::interface::{wake_thread, CallbackId, CallbackKey, CallbackKind, Callbacks, NewCallback};
 use crate::values::error::Result;
 
 impl Notifier {
     /// Whether the callback thread would find work in an entry that was just set. A message may have arrived from a
     /// writer that did not yet know to wake that thread. See "Setting a callback" in the parent module.
-    fn needs_thread(&self, key: Key, registry: &Registry) -> bool {
+    fn needs_thread(&self, key: CallbackKey, registry: &Registry) -> bool {
         let _parked = registry.park_at(DoorbellId::CALLBACKS);
         let state = self.state.lock();
         let Some(entry) = state.entries.get(&key).filter(|entry| entry.needs_count()) else { return false };
         let source = entry.source.clone();
         drop(state);
         let arrived = source.count_arrivals().arrived;
-        source.next_moment().is_some() || source.needs_sweeps() || self.state.lock().is_due(key, arrived)
+        source.next_due_time().is_some() || source.needs_sweeps() || self.state.lock().is_due(key, arrived)
     }
 }
 
 impl Callbacks for Notifier {
-    fn place(&self, slot: SlotId, kind: CallbackKind) -> CallbackPlace {
-        CallbackPlace { slot, kind, key: self.state.lock().new_key(slot, kind) }
+    fn new_id(&self, slot: SlotId, kind: CallbackKind) -> CallbackId {
+        CallbackId { slot, kind, key: self.state.lock().new_key(slot, kind) }
     }
 
-    fn set(self: Arc<Self>, place: CallbackPlace, registry: &Arc<Registry>, new: Option<NewCallback>) -> Result<()> {
-        let key = place.key;
+    fn set(self: Arc<Self>, id: CallbackId, registry: &Arc<Registry>, new: Option<NewCallback>) -> Result<()> {
+        let key = id.key;
         // Count before taking our lock: no thread may ask for a reader's lock while it holds ours.
-        let count_arrivals = new.as_ref().map(|(_, source)| source.count_arrivals()).unwrap_or_default();
+        let arrivals = new.as_ref().map(|(_, source)| source.count_arrivals()).unwrap_or_default();
         let mut state = self.state.lock();
         // Wait until no other thread is counting, which is short. This thread has to make the new callback's first
         // call, and cannot while the context's thread is counting.
@@ -46,9 +46,9 @@ impl Callbacks for Notifier {
         }
         state.settings += 1;
         let setting = state.settings;
-        let old = state.install(place, setting, count_arrivals, new);
-        state.settle_bell(registry, place.slot);
-        let backlog = if state.busy.is_none() { state.begin(key, count_arrivals.arrived) } else { None };
+        let old = state.install(id, setting, arrivals, new);
+        state.update_doorbell(registry, id.slot);
+        let backlog = if state.busy.is_none() { state.begin(key, arrivals.arrived) } else { None };
         self.wait_while(&mut state, |busy| busy.key == key && busy.call.is_some_and(|call| call < setting));
         drop(state);
         // Drop the old callback without our lock: it may own anything, and dropping that may call into this crate.
@@ -67,21 +67,21 @@ impl Callbacks for Notifier {
         Ok(())
     }
 
-    fn forget(&self, place: CallbackPlace, registry: &Registry) {
+    fn forget(&self, id: CallbackId, registry: &Registry) {
         let mut state = self.state.lock();
-        let gone = state.entries.remove(&place.key);
+        let gone = state.entries.remove(&id.key);
         if gone.is_some() {
-            state.settle_bell(registry, place.slot);
+            state.update_doorbell(registry, id.slot);
         }
-        self.wait_while(&mut state, |busy| busy.key == place.key);
+        self.wait_while(&mut state, |busy| busy.key == id.key);
         drop(state);
         drop(gone);
     }
 
-    fn owes(&self, place: CallbackPlace, registry: &Registry, arrived: u64) -> bool {
+    fn has_pending_call(&self, id: CallbackId, registry: &Registry, arrived: u64) -> bool {
         let mut state = self.state.lock();
-        let is_called = state.busy.is_some_and(|busy| busy.key == place.key && busy.call.is_some());
-        if state.is_own_thread() || !(is_called || state.is_due(place.key, arrived)) {
+        let is_called = state.busy.is_some_and(|busy| busy.key == id.key && busy.call.is_some());
+        if state.is_own_thread() || !(is_called || state.is_due(id.key, arrived)) {
             return false;
         }
         let is_first = !std::mem::replace(&mut state.awaited, true);
@@ -93,9 +93,9 @@ impl Callbacks for Notifier {
         true
     }
 
-    fn is_called(&self, place: CallbackPlace) -> bool {
+    fn is_called(&self, id: CallbackId) -> bool {
         let state = self.state.lock();
-        !state.is_own_thread() && state.busy.is_some_and(|busy| busy.key == place.key && busy.call.is_some())
+        !state.is_own_thread() && state.busy.is_some_and(|busy| busy.key == id.key && busy.call.is_some())
     }
 
     fn call_for(&self, registry: &Registry, to: SlotId) -> bool {
@@ -120,19 +120,19 @@ impl Callbacks for Notifier {
         let key = first_key(to);
         state.begin_count(key);
         drop(state);
-        let counted = source.count_arrivals_soon();
+        let counted = source.try_count_arrivals();
         // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
         // whose drop would destroy the entity in this thread.
         drop(source);
         if counted.is_none() {
             self.state.lock().deferred += 1;
         }
-        let (arrived, comes_alone) =
-            counted.map_or((0, true), |(count_arrivals, comes_alone)| (count_arrivals.arrived, comes_alone));
+        let (arrived, needs_polling) =
+            counted.map_or((0, true), |(count, needs_polling)| (count.arrived, needs_polling));
         if self.begin_call(key, arrived).is_some_and(|due| self.call(due)) {
             registry.doorbell().wake();
         }
-        !others && !comes_alone
+        !others && !needs_polling
     }
 
     fn mute(&self) {
@@ -150,8 +150,8 @@ impl Callbacks for Notifier {
         wake_thread(registry);
         let mut state = self.state.lock();
         // If the registry file was truncated, the wake-up may never reach the thread. Do not wait for the thread then.
-        while !state.ended && !state.thread_calls() && registry.is_whole() {
-            self.moved.wait(&mut state);
+        while !state.ended && !state.is_thread_in_call() && registry.is_whole() {
+            self.changed.wait(&mut state);
         }
     }
 }

@@ -7,19 +7,19 @@ use shoal_registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
 
 use super::notifier::Notifier;
-use super::state::{first_key, Due};
-use crate::domain::callbacks::interface::{CallbackKind, Key};
-use crate::domain::lock_step::gate::{Passed, Scope, Waiter};
+use super::state::{first_key, DueCall};
+use crate::domain::callbacks::interface::{CallbackKey, CallbackKind};
+use crate::domain::lock_step::gate::{GateResult, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;
 
 /// Waits for the next call that the gate allows, and begins it. `None`: the run is over, the callbacks have changed, or
 /// the notifier stops.
 #[cold]
-pub(super) fn next_call(notifier: &Notifier, registry: &Registry) -> Option<Due> {
+pub(super) fn next_call(notifier: &Notifier, registry: &Registry) -> Option<DueCall> {
     let settings = notifier.state.lock().settings;
     match notifier.gate.pass(registry, &mut GatedCalls { notifier, settings }) {
-        Passed::Found(due) => Some(due),
-        Passed::TimedOut | Passed::Released => None,
+        GateResult::Found(due) => Some(due),
+        GateResult::TimedOut | GateResult::Released => None,
     }
 }
 
@@ -32,7 +32,7 @@ struct GatedCalls<'a> {
 
 impl GatedCalls<'_> {
     /// Begins the call of one callback, if a call is due and no other thread is in a call.
-    fn begin(&self, key: Key) -> Option<Due> {
+    fn begin(&self, key: CallbackKey) -> Option<DueCall> {
         let mut state = self.notifier.state.lock();
         let entry = state.entries.get(&key).filter(|entry| entry.callback.is_some() && state.busy.is_none())?;
         let source = entry.source.clone();
@@ -48,7 +48,7 @@ impl GatedCalls<'_> {
 }
 
 impl Waiter for GatedCalls<'_> {
-    type Found = Due;
+    type Found = DueCall;
 
     fn doorbell(&self) -> DoorbellId {
         DoorbellId::CALLBACKS
@@ -71,13 +71,13 @@ impl Waiter for GatedCalls<'_> {
         state.stopping || state.settings != self.settings
     }
 
-    fn collect(&mut self, scope: Scope) -> Option<Due> {
+    fn collect(&mut self, scope: Scope) -> Option<DueCall> {
         if let Scope::Turn(endpoint) = scope {
             return self.begin(first_key(endpoint?));
         }
         let state = self.notifier.state.lock();
         let events = state.entries.iter().filter(|(_, entry)| entry.kind != CallbackKind::Messages);
-        let keys: Vec<Key> = events.map(|(key, _)| *key).collect();
+        let keys: Vec<CallbackKey> = events.map(|(key, _)| *key).collect();
         drop(state);
         keys.into_iter().find_map(|key| self.begin(key))
     }

@@ -1,7 +1,7 @@
 //! The notifier: calls the callbacks of a context.
 //!
 //! Who makes the call. A thread that sends something to an endpoint of its own context calls that endpoint's callback
-//! itself, before its own call into this crate returns ([`CallsBack`](crate::domain::callbacks::on_send::CallsBack)):
+//! itself, before its own call into this crate returns ([`CallbackGuard`](crate::domain::callbacks::on_send::CallbackGuard)):
 //! so no other thread is woken. A thread of the context makes all other calls: for what other contexts send, for peers
 //! that come and go, and for what becomes due with time. That thread starts when the first callback is set, and sleeps
 //! at a doorbell of its own.
@@ -15,7 +15,7 @@
 //! by their entries in the queue's table, because they pass from one consumer to the next without marks: an item counts
 //! each time that it is free to take after another claim.
 //!
-//! Order. The thread counts all entries in a *round*, and then makes the calls in the order of sending (`agenda.rs`).
+//! Order. The thread counts all entries in a *round*, and then makes the calls in the order of sending (`call_queue.rs`).
 //!
 //! Idle entities. The thread does not count a reader that has no marks and whose total was reported, nor an event for
 //! incompatible peers while the peers are unchanged. It finds that out without their locks.
@@ -53,12 +53,12 @@
 //!    thread that counts or sleeps, which is short. It does not wait for a thread that is in a call, which may
 //!    need what the ending thread holds (an interpreter's lock). The thread ends when the call returns.
 //! 6. A wait does not report an event before the event's callback was called
-//!    ([`Watch::owes`](crate::domain::callbacks::user_callback::Watch::owes)). So a thread that the event wakes sees
+//!    ([`CallbackHandle::has_pending_call`](crate::domain::callbacks::handle::CallbackHandle::has_pending_call)). So a thread that the event wakes sees
 //!    the effects of the callback. This does not hold for messages: a fast stream would hold back its own reader.
 //! 7. A forked child has no such thread, and its copy of the notifier's lock may be locked forever. So a child touches
 //!    nothing here, even if a callback has forked and returns in the child.
 
-mod agenda;
+mod call_queue;
 mod callbacks;
 mod lock_step;
 mod notifier;

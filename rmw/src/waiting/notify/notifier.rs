@@ -8,8 +8,8 @@ use shoal_shm::doorbell::{Doorbell, Parking};
 use shoal_shm::lock::fork_generation;
 use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard};
 
-use super::state::{Busy, Due, State};
-use crate::domain::callbacks::interface::Key;
+use super::state::{Busy, DueCall, State};
+use crate::domain::callbacks::interface::CallbackKey;
 use crate::domain::context::{Context, ContextOptions};
 use crate::domain::lock_step::gate::Gate;
 use crate::domain::read_ahead::ReadAhead;
@@ -35,7 +35,7 @@ pub(super) struct Notifier {
     /// [`State::is_muted`].
     pub(super) is_muted: Arc<AtomicBool>,
     /// Notified when `busy` changes, and when the notifier's thread ends.
-    pub(super) moved: Condvar,
+    pub(super) changed: Condvar,
     /// Where the context's threads wait for their turn in a lock-step run, in which one thread of the domain works at a
     /// time.
     pub(super) gate: Arc<Gate>,
@@ -69,7 +69,7 @@ impl Notifier {
         Arc::new(Self {
             state: Mutex::new(state),
             is_muted,
-            moved: Condvar::default(),
+            changed: Condvar::default(),
             gate: Arc::default(),
             read_ahead: Arc::default(),
         })
@@ -78,22 +78,22 @@ impl Notifier {
     /// Makes the notifier's thread end when it is next woken.
     pub(super) fn request_end(&self) {
         self.state.lock().stopping = true;
-        self.moved.notify_all();
+        self.changed.notify_all();
     }
 
     /// Ends the counting of arrivals for the callback in `busy`, and lets other threads continue. Returns whether a call
     /// is due.
-    pub(super) fn end_count(&self, key: Key, arrived: u64) -> bool {
+    pub(super) fn end_count(&self, key: CallbackKey, arrived: u64) -> bool {
         let mut state = self.state.lock();
         let is_due = state.is_due(key, arrived);
         state.busy = None;
         drop(state);
-        self.moved.notify_all();
+        self.changed.notify_all();
         is_due
     }
 
     /// Like [`end_count`](Self::end_count), but if a call is due, `busy` then records that call, which is returned.
-    pub(super) fn begin_call(&self, key: Key, arrived: u64) -> Option<Due> {
+    pub(super) fn begin_call(&self, key: CallbackKey, arrived: u64) -> Option<DueCall> {
         let due = self.state.lock().begin(key, arrived);
         if due.is_none() {
             self.end_count(key, arrived);
@@ -104,8 +104,8 @@ impl Notifier {
     /// Makes the call that `busy` records. Returns true if another thread waits to report an event until the event's
     /// callback has run, and must be woken now. Returns false after a stop, because the stop did not wait for this call
     /// and the registry may be gone.
-    pub(super) fn call(&self, due: Due) -> bool {
-        let Due { callback, count } = due;
+    pub(super) fn call(&self, due: DueCall) -> bool {
+        let DueCall { callback, count } = due;
         let fork = fork_generation();
         // If the callback panics, the panic hook prints the message and the other callbacks keep working. Drop the
         // callback before `busy` is cleared, so that a thread that has removed the callback continues only after it is
@@ -119,13 +119,13 @@ impl Notifier {
         state.busy = None;
         let awaited = std::mem::take(&mut state.awaited) && !state.stopping;
         drop(state);
-        self.moved.notify_all();
+        self.changed.notify_all();
         awaited
     }
 
     pub(super) fn wait_while(&self, state: &mut MutexGuard<'_, State>, runs: impl Fn(Busy) -> bool) {
         while !state.is_own_thread() && state.busy.is_some_and(&runs) {
-            self.moved.wait(state);
+            self.changed.wait(state);
         }
     }
 }

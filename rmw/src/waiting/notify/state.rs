@@ -9,20 +9,20 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicBool, Ordering};
 use shoal_shm::unread;
 
-use super::agenda::Call;
+use super::call_queue::Call;
 use crate::domain::callbacks::interface::{
-    ArrivalCount, Callback, CallbackKind, CallbackPlace, Countable, Key, NewCallback,
+    ArrivalCount, Callback, CallbackId, CallbackKey, CallbackKind, Countable, NewCallback,
 };
 
 /// The first key of an endpoint, which is the key of its message callback. Keys are
 /// `{slot index of the endpoint | which callback}`, so the keys of one endpoint are adjacent.
-pub(super) fn first_key(slot: SlotId) -> Key {
+pub(super) fn first_key(slot: SlotId) -> CallbackKey {
     u64::from(slot.index) << 32
 }
 
 #[derive(Default)]
 pub(super) struct State {
-    pub(super) entries: BTreeMap<Key, Entry>,
+    pub(super) entries: BTreeMap<CallbackKey, Entry>,
     keys: u32,
     pub(super) settings: u64,
     pub(super) thread: Option<ThreadId>,
@@ -70,20 +70,20 @@ impl Entry {
 /// The entry for which a thread is counting new messages or events, or running the callback.
 #[derive(Clone, Copy)]
 pub(super) struct Busy {
-    pub(super) key: Key,
+    pub(super) key: CallbackKey,
     /// The serial number of the `set` call whose callback is running. `None` while the thread only counts.
     pub(super) call: Option<u64>,
     pub(super) thread: ThreadId,
 }
 
 /// A call of a callback that this thread has to make now. `State::busy` already records it.
-pub(super) struct Due {
+pub(super) struct DueCall {
     pub(super) callback: Callback,
     pub(super) count: usize,
 }
 
 impl State {
-    pub(super) fn new_key(&mut self, slot: SlotId, kind: CallbackKind) -> Key {
+    pub(super) fn new_key(&mut self, slot: SlotId, kind: CallbackKind) -> CallbackKey {
         if kind == CallbackKind::Messages {
             return first_key(slot);
         }
@@ -98,20 +98,20 @@ impl State {
     }
 
     /// Whether the notifier's thread is in a call.
-    pub(super) fn thread_calls(&self) -> bool {
+    pub(super) fn is_thread_in_call(&self) -> bool {
         self.busy.is_some_and(|busy| busy.call.is_some() && self.thread == Some(busy.thread))
     }
 
     /// The callbacks of an endpoint that an arriving message may make due.
     pub(super) fn of_messages(&self, slot: SlotId) -> impl Iterator<Item = &Entry> {
         let entries =
-            self.entries.range(first_key(slot)..=first_key(slot) | Key::from(u32::MAX)).map(|(_, entry)| entry);
+            self.entries.range(first_key(slot)..=first_key(slot) | CallbackKey::from(u32::MAX)).map(|(_, entry)| entry);
         entries.filter(|entry| entry.callback.is_some() && entry.kind != CallbackKind::Peers)
     }
 
     /// Makes senders to an endpoint wake the callback thread if a callback of the endpoint needs that, and not wake it
     /// otherwise.
-    pub(super) fn settle_bell(&self, registry: &Registry, slot: SlotId) {
+    pub(super) fn update_doorbell(&self, registry: &Registry, slot: SlotId) {
         match self.of_messages(slot).next() {
             Some(_) => registry.own(slot).listen(DoorbellId::CALLBACKS),
             None => registry.own(slot).stop_listening(DoorbellId::CALLBACKS),
@@ -119,18 +119,18 @@ impl State {
     }
 
     /// Notes that this thread is counting the arrivals (messages or events) of an entry.
-    pub(super) fn begin_count(&mut self, key: Key) {
+    pub(super) fn begin_count(&mut self, key: CallbackKey) {
         self.busy = Some(Busy { key, call: None, thread: std::thread::current().id() });
     }
 
     /// Whether an entry that was just counted has something to report to its current callback.
-    pub(super) fn is_due(&self, key: Key, arrived: u64) -> bool {
+    pub(super) fn is_due(&self, key: CallbackKey, arrived: u64) -> bool {
         let entry = self.entries.get(&key).filter(|entry| entry.callback.is_some());
         !self.is_muted.load(Ordering::Relaxed) && entry.is_some_and(|entry| arrived > entry.reported)
     }
 
     /// If a call is due for the entry, records in `busy` that this thread makes the call, and returns the call.
-    pub(super) fn begin(&mut self, key: Key, arrived: u64) -> Option<Due> {
+    pub(super) fn begin(&mut self, key: CallbackKey, arrived: u64) -> Option<DueCall> {
         if !self.is_due(key, arrived) {
             return None;
         }
@@ -138,11 +138,11 @@ impl State {
         let callback = entry.callback.clone()?;
         let count = arrived - std::mem::replace(&mut entry.reported, arrived);
         self.busy = Some(Busy { key, call: Some(entry.setting), thread: std::thread::current().id() });
-        Some(Due { callback, count: usize::try_from(count).unwrap_or(usize::MAX) })
+        Some(DueCall { callback, count: usize::try_from(count).unwrap_or(usize::MAX) })
     }
 
     /// Like [`begin`](Self::begin), for a call of the agenda. The key may belong to another entity by now.
-    pub(super) fn begin_if_still_set(&mut self, call: Call) -> Option<Due> {
+    pub(super) fn begin_if_still_set(&mut self, call: Call) -> Option<DueCall> {
         self.entries.get(&call.key).filter(|entry| entry.setting == call.setting)?;
         self.begin(call.key, call.total)
     }
@@ -150,19 +150,19 @@ impl State {
     /// Sets a callback, and returns the earlier one.
     pub(super) fn install(
         &mut self,
-        place: CallbackPlace,
+        id: CallbackId,
         setting: u64,
-        count_arrivals: ArrivalCount,
+        arrivals: ArrivalCount,
         new: Option<NewCallback>,
     ) -> Option<Callback> {
-        let gone = count_arrivals.arrived.saturating_sub(count_arrivals.available);
+        let gone = arrivals.arrived.saturating_sub(arrivals.available);
         let Some((callback, source)) = new else {
-            let entry = self.entries.get_mut(&place.key)?;
+            let entry = self.entries.get_mut(&id.key)?;
             entry.setting = setting;
             return entry.callback.take();
         };
-        let fresh = || Entry { source, callback: None, slot: place.slot, kind: place.kind, setting, reported: gone };
-        let entry = self.entries.entry(place.key).or_insert_with(fresh);
+        let fresh = || Entry { source, callback: None, slot: id.slot, kind: id.kind, setting, reported: gone };
+        let entry = self.entries.entry(id.key).or_insert_with(fresh);
         if entry.callback.is_none() {
             entry.reported = entry.reported.max(gone);
         }

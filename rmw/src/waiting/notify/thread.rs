@@ -9,7 +9,7 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::MutexGuard;
 
-use super::agenda::{Agenda, Call};
+use super::call_queue::{Call, CallQueue};
 use super::lock_step;
 use super::notifier::Notifier;
 use super::state::{Entry, State};
@@ -46,7 +46,7 @@ impl Drop for ThreadExit<'_> {
         if state.busy.is_some_and(|busy| state.thread == Some(busy.thread)) {
             state.busy = None;
         }
-        self.0.moved.notify_all();
+        self.0.changed.notify_all();
     }
 }
 
@@ -63,11 +63,11 @@ enum Phase {
 
 fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let _exit = ThreadExit(notifier);
-    let mut finder = Finder { notifier, agenda: Agenda::default(), send_times: Vec::new() };
+    let mut finder = CallFinder { notifier, call_queue: CallQueue::default(), send_times: Vec::new() };
     let mut phase = Phase::Busy;
-    while let Some(mut state) = notifier.lock_in_turn() {
-        let call = finder.agenda.next();
-        state.caught_up = finder.agenda.caught_up().unwrap_or(state.caught_up);
+    while let Some(mut state) = notifier.lock_when_idle() {
+        let call = finder.call_queue.next();
+        state.caught_up = finder.call_queue.caught_up().unwrap_or(state.caught_up);
         let due = if let Some(call) = call {
             let due = state.begin_if_still_set(call);
             drop(state);
@@ -96,31 +96,31 @@ struct Round {
     /// Whether a call is due, even if it has to wait for the next round.
     is_any_due: bool,
     /// The next time at which something may arrive without a wake-up.
-    moment: Option<Deadline>,
+    due_time: Option<Deadline>,
     /// Whether some entry depends on the death of other processes, which only a sweep detects.
     needs_sweeps: bool,
 }
 
 impl Notifier {
     /// Waits until no other thread is counting or calling. `None` if this thread has to end.
-    fn lock_in_turn(&self) -> Option<MutexGuard<'_, State>> {
+    fn lock_when_idle(&self) -> Option<MutexGuard<'_, State>> {
         let mut state = self.state.lock();
         while !state.stopping && state.busy.is_some() {
-            self.moved.wait(&mut state);
+            self.changed.wait(&mut state);
         }
         (!state.stopping).then_some(state)
     }
 }
 
 /// Finds the calls that are due. It reuses its lists, so that a warm round allocates nothing.
-struct Finder<'a> {
+struct CallFinder<'a> {
     notifier: &'a Notifier,
-    agenda: Agenda,
+    call_queue: CallQueue,
     /// Of the entry that is being counted.
     send_times: Vec<u64>,
 }
 
-impl Finder<'_> {
+impl CallFinder<'_> {
     /// Fills the agenda or sleeps, and returns the next phase. This runs no callback: the caller holds a reference to
     /// the registry, and must not hold it during a callback.
     fn find_calls(&mut self, phase: Phase, registry: &Registry) -> Phase {
@@ -140,7 +140,7 @@ impl Finder<'_> {
     fn sleep(&mut self, registry: &Registry) -> bool {
         let parked = registry.park_at(DoorbellId::CALLBACKS);
         // Anything that arrives after this round wakes the thread.
-        let Round { is_any_due, moment, needs_sweeps } = self.round(Phase::Idle, Entry::needs_count);
+        let Round { is_any_due, due_time, needs_sweeps } = self.round(Phase::Idle, Entry::needs_count);
         if is_any_due || self.notifier.state.lock().stopping || registry.turns().is_in_lock_step() {
             return false;
         }
@@ -149,7 +149,7 @@ impl Finder<'_> {
             registry,
             &parked,
             DoorbellId::CALLBACKS,
-            moment.into_iter().chain(next_sweep).min(),
+            due_time.into_iter().chain(next_sweep).min(),
         );
         drop(parked);
         registry.file_check().check_alert();
@@ -163,9 +163,9 @@ impl Finder<'_> {
     fn round(&mut self, phase: Phase, is_chosen: impl Fn(&Entry) -> bool) -> Round {
         let mut round = Round::default();
         let deferred = self.notifier.state.lock().deferred;
-        self.agenda.begin_round(deferred, mono_ns());
+        self.call_queue.begin_round(deferred, mono_ns());
         let mut next_key = 0;
-        while let Some(mut state) = self.notifier.lock_in_turn() {
+        while let Some(mut state) = self.notifier.lock_when_idle() {
             let Some((&key, entry)) = state.entries.range(next_key..).find(|(_, entry)| is_chosen(entry)) else {
                 break;
             };
@@ -176,7 +176,7 @@ impl Finder<'_> {
             self.send_times.clear();
             let total = source.count_with_send_times(reported, &mut self.send_times);
             if phase == Phase::Idle {
-                round.moment = round.moment.into_iter().chain(source.next_moment().map(Deadline::at)).min();
+                round.due_time = round.due_time.into_iter().chain(source.next_due_time().map(Deadline::at)).min();
                 round.needs_sweeps |= source.needs_sweeps();
             }
             // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
@@ -184,10 +184,10 @@ impl Finder<'_> {
             drop(source);
             if self.notifier.end_count(key, total) && total > reported {
                 round.is_any_due = true;
-                self.agenda.add(reported, Call { key, setting, total }, &mut self.send_times);
+                self.call_queue.add(reported, Call { key, setting, total }, &mut self.send_times);
             }
         }
-        self.agenda.sort();
+        self.call_queue.sort();
         round
     }
 }

@@ -43,15 +43,18 @@ impl DataWriter {
         self.context.check()?;
         let state = &mut *self.state.lock();
         let head = state.writer.head();
-        let twice = !matches!(state.mode, Mode::Plain);
-        if head > 0 || twice {
-            let what =
-                if twice { "carries a queue or a stream already".into() } else { format!("has sent {head} samples") };
+        let has_other_mode = !matches!(state.mode, Mode::Plain);
+        if head > 0 || has_other_mode {
+            let what = if has_other_mode {
+                "carries a queue or a stream already".into()
+            } else {
+                format!("has sent {head} samples")
+            };
             return Err(Error::InvalidArgument(format!("this publisher {what}; create another one for the queue")));
         }
         let registry = self.context.registry();
         let (_, endpoint) = self.hot().owner();
-        self.context.note_awaited_endpoint();
+        self.context.record_awaited_endpoint();
         state.set_mode(Mode::Queue(work_queue::create(
             registry.dir(),
             registry.context_id(),
@@ -86,11 +89,11 @@ impl DataWriter {
         let reliable = self.info.qos.reliability == Reliability::Reliable;
         let (topic, type_name, type_hash) = (detail.name, detail.type_name, detail.type_hash);
         let journal =
-            Journal::open(options, self.context.home(), &TopicInfo { topic, type_name, type_hash, reliable })?;
+            Journal::open(options, self.context.journal_scope(), &TopicInfo { topic, type_name, type_hash, reliable })?;
         let (base, folder) = (journal.last(), journal.root().to_owned());
         let (_, endpoint) = self.hot().owner();
         Notice { journal: journal.journal(), base, folder }.write(registry.dir(), registry.context_id(), endpoint)?;
-        self.context.note_awaited_endpoint();
+        self.context.record_awaited_endpoint();
         state.set_mode(Mode::Journal(Box::new(Journaled { journal, base })));
         if state.keys.is_some() {
             self.warn_of_keyed_journal();
@@ -143,7 +146,7 @@ impl DataWriter {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         let generation = registry.graph().readers_generation(self.info.channel.topic);
-        state.readers.refresh_if_moved(registry, &self.info);
+        state.readers.refresh_if_changed(registry, &self.info);
         Ok(Audience {
             generation,
             members: state.readers.members(registry, self.info.bit()),

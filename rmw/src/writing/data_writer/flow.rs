@@ -68,8 +68,8 @@ impl DataWriter {
             if !matches!(state.mode, Mode::Plain) {
                 return Err(Error::InvalidArgument("this publisher carries a stream already, or a queue".into()));
             }
-            self.context.note_awaited_endpoint();
-            state.set_mode(Mode::Stream(Flow { window, peak: 0, wake_at: None, joined: false, deserted: false }));
+            self.context.record_awaited_endpoint();
+            state.set_mode(Mode::Stream(Flow { window, peak: 0, wake_at: None, joined: false, is_abandoned: false }));
         }
         // Consumers that come and go wake the threads that wait for credit.
         self.context.registry().own(self.info.slot).want(Interest::MATCHED);
@@ -147,16 +147,16 @@ impl DataWriter {
         let (head, info) = (state.writer.head(), &self.info);
         let WriterState { readers, mode, finished, .. } = state;
         let Mode::Stream(flow) = mode else { return Err(Error::Other("this publisher carries no stream".into())) };
-        readers.refresh_if_moved(self.context.registry(), info);
+        readers.refresh_if_changed(self.context.registry(), info);
         let window = u64::from(flow.window);
-        let is_there = readers.lossless().any(|consumer| consumer.joined);
-        flow.joined |= is_there;
-        flow.deserted |= flow.joined && readers.lossless().next().is_none();
+        let has_consumer = readers.lossless().any(|consumer| consumer.joined);
+        flow.joined |= has_consumer;
+        flow.is_abandoned |= flow.joined && readers.lossless().next().is_none();
         let enough = head.saturating_add(want).saturating_sub(window).min(head);
-        let read = readers.least_read(&self.context, info, enough).min(head);
+        let read = readers.min_acknowledged(&self.context, info, enough).min(head);
         let in_flight = (head - read).min(window);
-        let over = *finished || flow.deserted;
-        let available = if over || !is_there { 0 } else { window - in_flight };
+        let over = *finished || flow.is_abandoned;
+        let available = if over || !has_consumer { 0 } else { window - in_flight };
         Ok(StreamState { window, available, in_flight, peak: flow.peak, over })
     }
 }

@@ -10,7 +10,7 @@ use super::{Content, DataWriter, WriterState};
 use crate::domain::memory::shares;
 use crate::values::error::{Error, Result};
 use crate::values::messages::{not_on_loan, SharedBytes, Stamp};
-use crate::writing::lent::Lent;
+use crate::writing::loan::LoanedBuffer;
 use crate::writing::sample::{no_memory, not_mapped};
 
 /// A publisher lends this many messages at a time even from the file system's reserve.
@@ -18,7 +18,7 @@ const LOANS_IN_RESERVE: usize = 3;
 
 impl DataWriter {
     /// Lends memory for a body of `size` bytes, which starts on a cache line. The memory is not cleared.
-    pub(crate) fn borrow_loan(&self, size: usize) -> Result<Lent> {
+    pub(crate) fn borrow_loan(&self, size: usize) -> Result<LoanedBuffer> {
         let state = &mut *self.context.lock_to_run(&self.state)?;
         let (owned, lent) = (state.cache.bytes(), state.loans.len() + state.readers.read_by_user.len());
         let mut reserved = self.memory(state, size).reserve_chunk().map_err(|source| no_memory(size, source))?;
@@ -53,7 +53,7 @@ impl DataWriter {
     }
 
     /// The loan of the memory at this address.
-    pub(crate) fn loan_at(&self, at: *const u8) -> Result<Lent> {
+    pub(crate) fn loan_at(&self, at: *const u8) -> Result<LoanedBuffer> {
         if self.context.registry().is_forked() {
             return Err(Error::Forked);
         }
@@ -66,59 +66,60 @@ impl DataWriter {
     /// [`Outgoing::stamped`]: crate::values::messages::Outgoing::stamped
     pub(crate) fn send_loan(&self, at: *const u8, size: usize, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let state = &mut *self.context.lock_to_run(&self.state).inspect_err(|_| {
-            if let Ok(lent) = self.loan_at(at) {
-                self.return_loan(lent);
+            if let Ok(buffer) = self.loan_at(at) {
+                self.return_loan(buffer);
             }
         })?;
-        let lent = state.loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))?;
-        self.send_inlined(state, size, Content::OnLoan(lent, 0, stamped)).inspect_err(|_| {
-            if let Some(reserved) = state.loans.end(lent) {
+        let buffer = state.loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))?;
+        self.send_inlined(state, size, Content::OnLoan(buffer, 0, stamped)).inspect_err(|_| {
+            if let Some(reserved) = state.loans.end(buffer) {
                 state.writer.abandon(&mut state.cache, reserved);
             }
         })
     }
 
     /// Like [`send_loan`](Self::send_loan), for the part `body` of the memory. The loan may outlast a failure.
-    pub(crate) fn send_part(&self, lent: Lent, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
+    pub(crate) fn send_part(&self, buffer: LoanedBuffer, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let state = &mut *self.context.lock_to_run(&self.state)?;
-        let size = state.loans.get(lent).ok_or_else(|| lent.error())?.size();
+        let size = state.loans.get(buffer).ok_or_else(|| buffer.error())?.size();
         let skip = u16::try_from(body.start).ok().filter(|_| body.end <= size).ok_or_else(|| {
             Error::InvalidArgument(format!(
                 "a message cannot be the bytes {body:?}: it has to begin within the first 64 KiB, and to end within \
                  the {size} bytes that were lent"
             ))
         })?;
-        self.send_locked(state, body.len(), Content::OnLoan(lent, skip, stamped))
+        self.send_locked(state, body.len(), Content::OnLoan(buffer, skip, stamped))
     }
 
     /// Keeps the memory of a loan unchanged after the loan was sent, until [`return_loan`](Self::return_loan).
     ///
     /// A reader protects such memory with a hazard word in shared memory. The user needs none: other processes free the
     /// pages only after this context was dropped.
-    pub(crate) fn keep_loan(&self, lent: Lent) -> Result<()> {
+    pub(crate) fn keep_loan(&self, buffer: LoanedBuffer) -> Result<()> {
         let registry = self.context.registry();
         if registry.is_forked() {
             return Err(Error::Forked);
         }
         let state = &mut *self.state.lock();
-        let block = state.loans.get(lent).and_then(|reserved| reserved.block());
-        let chunk = block.and_then(|block| ChunkRef::pack(block.segment, block.offset)).ok_or_else(|| lent.error())?;
-        state.readers.read_by_user.push((lent.number(), chunk.id(registry.context_index())));
+        let block = state.loans.get(buffer).and_then(|reserved| reserved.block());
+        let chunk =
+            block.and_then(|block| ChunkRef::pack(block.segment, block.offset)).ok_or_else(|| buffer.error())?;
+        state.readers.read_by_user.push((buffer.number(), chunk.id(registry.context_index())));
         Ok(())
     }
 
     /// The memory of a loan that has not ended yet.
-    pub(crate) fn bytes_of_loan(&self, lent: Lent) -> Result<SharedBytes> {
+    pub(crate) fn bytes_of_loan(&self, buffer: LoanedBuffer) -> Result<SharedBytes> {
         let state = self.state.lock_to_run();
-        let reserved = state.loans.get(lent).ok_or_else(|| lent.error())?;
+        let reserved = state.loans.get(buffer).ok_or_else(|| buffer.error())?;
         let segment = reserved.block().and_then(|block| state.cache.segment(block.segment));
         let mapping = segment.ok_or_else(|| not_mapped(reserved.size()))?.clone();
-        Ok(SharedBytes { bytes: std::ptr::slice_from_raw_parts(lent.at().as_ptr(), reserved.size()), mapping })
+        Ok(SharedBytes { bytes: std::ptr::slice_from_raw_parts(buffer.at().as_ptr(), reserved.size()), mapping })
     }
 
     /// Whether this loan has not ended yet. In a forked child, all loans count as ended.
-    pub(crate) fn is_on_loan(&self, lent: Lent) -> bool {
-        !self.context.registry().is_forked() && self.state.lock_to_run().loans.get(lent).is_some()
+    pub(crate) fn is_on_loan(&self, buffer: LoanedBuffer) -> bool {
+        !self.context.registry().is_forked() && self.state.lock_to_run().loans.get(buffer).is_some()
     }
 
     /// Whether the user may still write into memory of this data writer, or reads a loan that it has sent and kept.
@@ -129,14 +130,15 @@ impl DataWriter {
     }
 
     /// Takes back the memory of a loan, unless the loan has ended before.
-    pub(crate) fn return_loan(&self, lent: Lent) {
+    pub(crate) fn return_loan(&self, buffer: LoanedBuffer) {
         if self.context.registry().is_forked() {
             return;
         }
         let state = &mut *self.state.lock();
-        let kept = state.readers.read_by_user.iter().find(|(loan, _)| *loan == lent.number()).map(|(_, chunk)| *chunk);
-        state.readers.read_by_user.retain(|(loan, _)| *loan != lent.number());
-        if let Some(reserved) = state.loans.end(lent) {
+        let kept =
+            state.readers.read_by_user.iter().find(|(loan, _)| *loan == buffer.number()).map(|(_, chunk)| *chunk);
+        state.readers.read_by_user.retain(|(loan, _)| *loan != buffer.number());
+        if let Some(reserved) = state.loans.end(buffer) {
             state.writer.abandon(&mut state.cache, reserved);
         } else if let Some(chunk) = kept.filter(|_| self.context.is_intact()) {
             // The publisher may stay idle from now on, so the chunk is offered at once.

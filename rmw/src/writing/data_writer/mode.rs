@@ -82,7 +82,7 @@ impl Mode {
         }
         let sequence = memory.commit(sample, scratch, hot)?;
         if let Mode::Stream(flow) = self {
-            flow.peak = flow.peak.max(sequence.saturating_sub(memory.readers.known_read()));
+            flow.peak = flow.peak.max(sequence.saturating_sub(memory.readers.known_acknowledged()));
         }
         Ok(sequence)
     }
@@ -106,7 +106,7 @@ impl Mode {
         sample.with_body(memory.cache, scratch, |encapsulation, body| keys.prepare(encapsulation, body));
         let sequence = self.commit(sample, memory, scratch, hot)?;
         let meta = memory.writer.last_meta();
-        let hold = &mut |chunk| memory.readers.hold(registry, info, chunk);
+        let hold = &mut |chunk| memory.readers.is_held(registry, info, chunk);
         let context = memory.context;
         let table_memory = &mut TableMemory { context, registry, slot: info.slot, cache: memory.cache, hold };
         if is_all_read {
@@ -128,7 +128,7 @@ pub(super) struct Flow {
     /// A consumer has joined.
     pub(super) joined: bool,
     /// The last consumer has gone.
-    pub(super) deserted: bool,
+    pub(super) is_abandoned: bool,
 }
 
 /// The journal of a data writer.

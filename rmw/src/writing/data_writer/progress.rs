@@ -51,7 +51,7 @@ impl DataWriter {
         self.context.check()?;
         let (registry, info, state) = (self.context.registry(), &self.info, &mut *self.state.lock());
         let head = state.writer.head();
-        state.readers.refresh_if_moved(registry, info);
+        state.readers.refresh_if_changed(registry, info);
         let readers = state.readers.list_mut().iter_mut().filter(|reader| reader.joined && reader.reliable);
         let behind = readers.filter_map(|reader| {
             // Check a reliable KEEP_ALL reader even if it has taken everything: its user may not have reported the
@@ -86,7 +86,7 @@ impl DataWriter {
             self.context.check()?;
             let mut state = self.state.lock_to_run();
             let head = state.writer.head();
-            state.readers.refresh_if_moved(self.context.registry(), &self.info);
+            state.readers.refresh_if_changed(self.context.registry(), &self.info);
             Ok(state.readers.have_arrived(&self.context, &self.info, target, head))
         };
         if has_arrived()? {
@@ -161,7 +161,7 @@ impl DataWriter {
     /// told of every committed sample.
     fn lags(&self, state: &mut WriterState, target: u64) -> Result<Vec<ReaderLag>> {
         let registry = self.context.registry();
-        state.readers.refresh_if_moved(registry, &self.info);
+        state.readers.refresh_if_changed(registry, &self.info);
         let own = &mut PeerViews::new(registry.context_id());
         let mut lags = Vec::new();
         for reader in state.readers.list_mut().iter_mut().filter(|reader| reader.joined) {

@@ -146,7 +146,7 @@ fn take_events(publisher: &Publisher, subscription: &Subscription) {
     use EventKind::*;
     for kind in [Matched, IncompatibleQos, IncompatibleType, DeadlineMissed, Liveliness, MessageLost] {
         for event in [publisher.event(kind), subscription.event(kind)] {
-            let _ = (event.is_ready(), event.pending_count(), event.next_moment(), event.take());
+            let _ = (event.is_ready(), event.pending_count(), event.next_due_time(), event.take());
         }
     }
 }

@@ -3,7 +3,7 @@
 //! until they are chosen.
 //!
 //! A thread with a triggered guard condition comes first, so timers fire before messages of the same step. Then comes
-//! the unread endpoint with the lowest [`Rank`].
+//! the unread endpoint with the lowest [`EndpointOrder`].
 //!
 //! The chosen thread is done when it waits again. It is also done when it is blocked on a mutex or a condition variable
 //! while the whole process sleeps. One of the waiting threads, the *watcher*, checks for that.
@@ -22,17 +22,17 @@ use shoal_registry::SlotId;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd, CHECK_PERIOD};
 
-use super::process::{Sighting, Sleep, ThreadId};
+use super::process::{Sleep, ThreadId, ThreadSnapshot};
 use super::thread::{Activity, Awaited, Thread, MAX_POLLS};
-use super::view::{Rank, View};
+use super::view::{EndpointOrder, View};
 use crate::domain::callbacks::interface::QueueDepth;
 
 /// The shortest sleep of the watcher.
-const SHORTEST_WATCH: Duration = Duration::from_micros(30);
+const MIN_WATCH_PERIOD: Duration = Duration::from_micros(30);
 
 /// How long a turn stays open for a thread that may be on its way to a wait or a take. The limit is for processes with
 /// a thread that never sleeps.
-const PATIENCE: Duration = Duration::from_secs(1);
+const THREAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a waiting thread has to do next.
 #[derive(Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub(super) enum Next {
 
 /// An endpoint that a thread has waited for during this run.
 struct Endpoint {
-    rank: Rank,
+    order: EndpointOrder,
     queue: Option<Weak<dyn QueueDepth>>,
 }
 
@@ -107,7 +107,7 @@ pub(super) struct Schedule {
 
 impl Schedule {
     /// `threads` are the threads of the process now.
-    pub(super) fn new(view: &impl View, now: Instant, run: u32, threads: &[Sighting]) -> Schedule {
+    pub(super) fn new(view: &impl View, now: Instant, run: u32, threads: &[ThreadSnapshot]) -> Schedule {
         // The first turn ends when all threads sleep. The player wakes them one by one, and can lose the CPU in
         // between. Without this call, a thread that still sleeps in a wait from before the run would miss steps.
         view.wake_all_threads();
@@ -189,7 +189,7 @@ impl Schedule {
         for (slot, queue) in &interest.endpoints {
             if !self.endpoints.contains_key(slot) {
                 self.endpoints.retain(|known, _| view.exists(*known));
-                let endpoint = Endpoint { rank: view.rank(*slot).unwrap_or_default(), queue: queue.clone() };
+                let endpoint = Endpoint { order: view.order(*slot).unwrap_or_default(), queue: queue.clone() };
                 endpoint.set_keeps_all(true);
                 self.endpoints.insert(*slot, endpoint);
             }
@@ -201,8 +201,8 @@ impl Schedule {
         if self.turn.replace(turn) != Some(turn) {
             self.begin_turn(now);
         }
-        let is_patient = now.duration_since(self.chosen_at) < PATIENCE;
-        self.awaited.retain(|slot| !self.endpoints.contains_key(slot) && is_patient);
+        let may_wait = now.duration_since(self.chosen_at) < THREAD_TIMEOUT;
+        self.awaited.retain(|slot| !self.endpoints.contains_key(slot) && may_wait);
         if !self.awaited.is_empty() {
             return Next::Hold;
         }
@@ -211,7 +211,7 @@ impl Schedule {
             self.chosen = self.choose(view, |_| true);
             match self.chosen {
                 Some(choice) => self.call(view, now, choice, id),
-                None if is_asleep || !is_patient || !self.may_expect_a_thread(view) => {
+                None if is_asleep || !may_wait || !self.may_expect_a_thread(view) => {
                     self.is_first_turn = false;
                     return Next::Finish(if self.has_work_outside() { TurnEnd::Blocked } else { TurnEnd::Idle });
                 }
@@ -251,15 +251,15 @@ impl Schedule {
     }
 
     fn choose(&self, view: &impl View, may_run: impl Fn(&Thread) -> bool) -> Option<Choice> {
-        let rank = |slot: SlotId| self.endpoints.get(&slot).map(|endpoint| &endpoint.rank);
+        let order = |slot: SlotId| self.endpoints.get(&slot).map(|endpoint| &endpoint.order);
         let threads = || self.threads.iter().filter(|thread| thread.activity != Activity::Busy && may_run(thread));
         let signalled = threads().filter(|thread| thread.has_signal(view));
-        if let Some(thread) = signalled.min_by_key(|thread| thread.interest.slots().map(rank).min()) {
+        if let Some(thread) = signalled.min_by_key(|thread| thread.interest.slots().map(order).min()) {
             return Some(Choice { thread: thread.id, endpoint: None });
         }
         let endpoints = threads().flat_map(|thread| thread.interest.slots().map(|slot| (thread.id, slot)));
         let unread = endpoints.filter(|(_, slot)| view.has_unread(*slot) && !self.declined.contains(slot));
-        unread.min_by_key(|(_, slot)| rank(*slot)).map(|(thread, slot)| Choice { thread, endpoint: Some(slot) })
+        unread.min_by_key(|(_, slot)| order(*slot)).map(|(thread, slot)| Choice { thread, endpoint: Some(slot) })
     }
 
     /// Wakes the chosen thread, unless it is the caller.
@@ -323,7 +323,7 @@ impl Schedule {
 
     /// A thread is about to take from an endpoint. If the endpoint has unread messages and the thread is not the
     /// running one, the thread now counts as busy, too, so that the turn waits for it.
-    pub(super) fn note_take(&mut self, view: &impl View, id: ThreadId, slot: SlotId) {
+    pub(super) fn on_take(&mut self, view: &impl View, id: ThreadId, slot: SlotId) {
         if !self.is_running(id) && self.endpoints.contains_key(&slot) && view.has_unread(slot) {
             self.thread(id, true).become_busy();
             self.changes += 1;
@@ -332,7 +332,7 @@ impl Schedule {
 
     /// A thread is about to send a request of this client. A loop around `spin_some` sleeps between its rounds, and
     /// takes the response itself unless another thread waits for the client.
-    pub(super) fn note_request(&mut self, id: ThreadId, client: SlotId) {
+    pub(super) fn on_request(&mut self, id: ThreadId, client: SlotId) {
         let has_taker = self.threads.iter().any(|other| other.id != id && other.interest.has(client));
         for thread in self.threads.iter_mut().filter(|thread| thread.id == id) {
             thread.has_sent_request |= has_taker || !thread.only_polls;
@@ -370,10 +370,10 @@ impl Schedule {
     }
 
     /// Checks the threads of the process at the end of a turn, for work that the run does not wait for.
-    pub(super) fn inspect(&mut self, threads: &[Sighting]) {
+    pub(super) fn inspect(&mut self, threads: &[ThreadSnapshot]) {
         // These turns end only when the whole process sleeps, so they include what one thread hands to another.
         let includes_handed_work = self.has_work_outside();
-        let works_on_its_own = |thread: &Sighting| {
+        let works_on_its_own = |thread: &ThreadSnapshot| {
             let has_run = self.first_switches.get(&thread.id) != Some(&thread.switches);
             match thread.sleep {
                 None | Some(Sleep::ForTime | Sleep::ForThreadOrTimeout) => true,
@@ -397,6 +397,6 @@ impl Schedule {
     /// often. The watcher never sleeps as long as the other waiting threads do. With equal periods, each check could
     /// find one of them awake.
     pub(super) fn watch_period(&self, now: Instant) -> Duration {
-        (now.duration_since(self.chosen_at) / 4).clamp(SHORTEST_WATCH, CHECK_PERIOD / 3)
+        (now.duration_since(self.chosen_at) / 4).clamp(MIN_WATCH_PERIOD, CHECK_PERIOD / 3)
     }
 }

@@ -36,8 +36,8 @@ impl View for Table {
         true
     }
 
-    fn rank(&self, slot: SlotId) -> Option<Rank> {
-        Some(Rank::new(NAMES[slot.index as usize].into(), Default::default(), slot.index))
+    fn order(&self, slot: SlotId) -> Option<EndpointOrder> {
+        Some(EndpointOrder::new(NAMES[slot.index as usize].into(), Default::default(), slot.index))
     }
 
     fn generation(&self) -> u64 {
@@ -77,7 +77,7 @@ impl Scene {
     fn first_turn(spun: &[u32]) -> Scene {
         let table = Table { spun: spun.to_vec(), ..Table::default() };
         let now = Instant::now();
-        let own = Sighting { id: 9, switches: 5, sleep: Some(Sleep::ForThread) };
+        let own = ThreadSnapshot { id: 9, switches: 5, sleep: Some(Sleep::ForThread) };
         Scene { schedule: Schedule::new(&table, now, 1, &[own]), table, now, turn: Turn::first(1, 0) }
     }
 
@@ -129,7 +129,7 @@ impl Scene {
         let mut scene = Scene::with(&[&[A]], &[A]);
         assert_eq!(scene.next(1), Next::Run(Some(slot(A))));
         scene.schedule.start(&scene.table, scene.now, 1, Some(slot(A)));
-        scene.schedule.note_take(&scene.table, 7, slot(A));
+        scene.schedule.on_take(&scene.table, 7, slot(A));
         scene.table.unread.borrow_mut().clear();
         scene.arrive(1, waits_for(&[A]));
         scene
@@ -197,7 +197,7 @@ fn the_first_turn_waits_for_a_thread_that_has_spun_before_but_not_for_ever() {
     scene.table.unread.borrow_mut().insert(B);
     scene.arrive(1, waits_for(&[B]));
     assert_eq!(scene.next(1), Next::Hold);
-    scene.now += PATIENCE;
+    scene.now += THREAD_TIMEOUT;
     scene.run(1, Some(B));
 }
 
@@ -215,7 +215,7 @@ fn a_callback_that_waits_for_the_wall_clock_keeps_the_turn_and_is_reported() {
 fn a_callback_that_waits_for_a_response_gives_up_the_turn_and_goes_on_in_a_later_one() {
     let mut scene = Scene::with(&[&[A], &[CLIENT]], &[A]);
     scene.run(1, Some(A));
-    scene.schedule.note_request(1, slot(CLIENT));
+    scene.schedule.on_request(1, slot(CLIENT));
     assert!(scene.watch(2, &[(1, Sleep::ForThreadOrTimeout)]));
     assert_eq!(scene.next(2), Next::Finish(TurnEnd::Blocked));
     scene.next_turn(&[CLIENT]);
@@ -249,7 +249,7 @@ fn a_worker_is_done_when_it_is_blocked_and_an_unknown_sleep_is_reported() {
 #[test]
 fn a_thread_that_neither_waits_nor_takes_is_reported_unless_it_is_idle() {
     let is_reported = |mut scene: Scene, id, switches, sleep| {
-        scene.schedule.inspect(&[Sighting { id, switches, sleep }]);
+        scene.schedule.inspect(&[ThreadSnapshot { id, switches, sleep }]);
         scene.schedule.concerns.has(Concern::OwnThread)
     };
     let single = || Scene::with(&[&[A]], &[]);

@@ -75,7 +75,7 @@ impl PassedQueue {
     pub(super) fn push(&mut self, sources: &mut Sources, index: usize, sent_at: u64, key: Option<Option<Key>>) {
         let (source, sequence) = (sources[index].id, sources[index].watermark() + 1);
         self.samples.push_back(Passed { source, sequence, sent_at, is_stale: false, key, copy: None });
-        sources.pass(index, sequence, Fate::Queued);
+        sources.advance(index, sequence, Fate::Queued);
         if key == Some(None) {
             self.unkeyed.push((source, sequence));
         } else {
@@ -114,14 +114,14 @@ impl PassedQueue {
         let replaced = sources.find(self.samples[position].source);
         self.remove(position, sources, sources.window.fate_of_surplus());
         if let Some(index) = replaced {
-            sources.ledger.warn_if_left_out(sources, index, sources.window.depth);
+            sources.counts.warn_if_history_skipped(sources, index, sources.window.depth);
         }
     }
 
     /// Moves past the next sample of a source, which the filter has rejected.
     pub(super) fn reject(&mut self, sources: &mut Sources, index: usize) {
         self.must_save |= sources[index].has_unsaved();
-        sources.pass(index, sources[index].watermark() + 1, Fate::Rejected);
+        sources.advance(index, sources[index].watermark() + 1, Fate::Rejected);
     }
 
     /// Removes a sample, so that its publisher need not keep it for this reader.
@@ -132,13 +132,13 @@ impl PassedQueue {
         self.must_save &= self.saved < self.samples.len();
         let first_from = |start| self.samples.range(start..).find(|it| it.source == source).map(|it| it.sequence);
         sources.dequeue(source, first_from(0), first_from(self.saved), fate);
-        debug_assert_eq!(sources.ledger.fates().queued, self.len(), "a sample has left the queue without a fate");
+        debug_assert_eq!(sources.counts.fates().queued, self.len(), "a sample has left the queue without a fate");
     }
 
     /// Removes the samples of one source.
     pub(super) fn forget(&mut self, sources: &mut Sources, source: SourceId) {
         while let Some(position) = self.samples.iter().position(|passed| passed.source == source) {
-            self.remove(position, sources, Fate::Unowed);
+            self.remove(position, sources, Fate::NotExpected);
         }
     }
 
@@ -166,6 +166,6 @@ impl PassedQueue {
         }
         self.saved = self.samples.len();
         self.must_save = false;
-        sources.note_all_saved();
+        sources.mark_all_saved();
     }
 }

@@ -11,7 +11,7 @@ pub(crate) const ALL_CLASSES: u64 = u64::MAX;
 pub(super) struct ActiveClasses {
     /// One bit for each class.
     mask: u64,
-    news: u64,
+    activations: u64,
 }
 
 impl ActiveClasses {
@@ -21,8 +21,8 @@ impl ActiveClasses {
     }
 
     /// A count that rises whenever the reader may have learned of new samples.
-    pub(super) fn news(&self) -> u64 {
-        self.news
+    pub(super) fn activations(&self) -> u64 {
+        self.activations
     }
 
     /// Activates the classes that data writers have marked. Returns all classes that the reader has to check.
@@ -30,14 +30,14 @@ impl ActiveClasses {
     pub(super) fn take_marks(&mut self, own: &HotCell) -> u64 {
         let marked = unread::take_pending(own.pending(), own.draining());
         self.mask |= marked;
-        self.news += 1;
+        self.activations += 1;
         marked
     }
 
     /// Activates classes, even if no data writer has marked them.
     pub(super) fn activate(&mut self, own: &HotCell, classes: u64) {
         self.mask |= classes;
-        self.news += 1;
+        self.activations += 1;
         unread::keep(own.draining(), classes);
     }
 

@@ -43,7 +43,7 @@ impl SourceId {
 pub(crate) enum SourceStatus {
     Reading,
     /// The reader never reads this source, for example because its QoS profile is incompatible.
-    Muted,
+    Ignored,
     /// The reader fell behind by more than its bounds allow, and reads nothing until it joins the source again.
     Shed,
     /// The reader is a relay, and its user wants nothing more of this source.
@@ -80,8 +80,8 @@ pub(crate) enum SendTime {
 /// result holds while this state lasts, because a data writer sets its mark after it has updated its table of keys.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct KeyCheck {
-    /// The count of `Sources::news`.
-    pub(crate) news: u64,
+    /// The count of `Sources::activations`.
+    pub(crate) activations: u64,
     pub(crate) window: u64,
     pub(crate) watermark: u64,
 }
@@ -117,7 +117,7 @@ pub(crate) struct Source {
     /// The source's last sample when the reader joined. Samples up to this one are history.
     pub(crate) bound: u64,
     /// The reader has a claim to the history, too: it is a tap for which the data writer has kept its first samples.
-    pub(crate) is_history_owed: bool,
+    pub(crate) expects_history: bool,
     /// How many days (see `shoal_publisher_end_of_day` in `shoal.h`) the source had ended when the reader joined.
     pub(crate) days_before: u64,
     /// The last sample whose send time the reader has looked up, and that time.
@@ -168,7 +168,7 @@ impl Source {
             journal: JournalLink::Absent,
             start,
             bound,
-            is_history_owed: false,
+            expects_history: false,
             days_before: 0,
             cached_time: Cell::new(None),
             watermark: start,
@@ -198,8 +198,8 @@ impl Source {
         head > self.watermark && self.is_reading()
     }
 
-    pub(crate) fn is_muted(&self) -> bool {
-        self.status == SourceStatus::Muted
+    pub(crate) fn is_ignored(&self) -> bool {
+        self.status == SourceStatus::Ignored
     }
 
     pub(crate) fn journal_id(&self) -> Option<u64> {

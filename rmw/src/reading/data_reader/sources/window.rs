@@ -111,7 +111,7 @@ impl Window {
         let is_surplus = head.is_some_and(|head| head.saturating_sub(self.size) >= sequence);
         // A service that asks for earlier requests has no claim to those that their client no longer has.
         if self.reads_requests && sequence <= source.bound {
-            Fate::Unowed
+            Fate::NotExpected
         } else if self.filters_all {
             Fate::Unfiltered
         } else if is_surplus && !self.reads_whole_journal(source) {

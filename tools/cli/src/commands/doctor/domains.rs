@@ -43,7 +43,7 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
 fn other_users(place: &Place) -> Vec<Finding> {
     let finding = |neighbour: &Neighbour| {
         let domains: Vec<_> = neighbour.domains.iter().map(u64::to_string).collect();
-        let theirs = match neighbour.whose {
+        let theirs = match neighbour.owner {
             NodeOwner::User(uid) if nix::unistd::geteuid().as_raw() == uid => {
                 "that you run without SHOAL_GROUP".to_owned()
             }

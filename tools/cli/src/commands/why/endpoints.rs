@@ -136,7 +136,7 @@ fn surroundings(question: &Question<'_>, topic: &Topic<'_>) -> String {
     if !others.is_empty() {
         text += &format!("; there are also nodes in domain {}", list(&others));
     }
-    let hidden = distinct(question.host.hidden.iter().map(|neighbour| owner_name(neighbour.whose)));
+    let hidden = distinct(question.host.hidden.iter().map(|neighbour| owner_name(neighbour.owner)));
     if !hidden.is_empty() {
         text += &format!("; the nodes of {} cannot be seen from here", list(&hidden));
     }

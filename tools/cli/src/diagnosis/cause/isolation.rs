@@ -17,7 +17,7 @@ use std::path::Path;
 pub fn all(place: &Place, domain: &str) -> Vec<Finding> {
     let Ok(number) = domain.parse::<u64>() else { return Vec::new() };
     let others = neighbours(&place.root, place.access).into_iter().filter(|other| other.domains.contains(&number));
-    let mut findings: Vec<Finding> = others.map(|other| other_user(other.whose, number)).collect();
+    let mut findings: Vec<Finding> = others.map(|other| other_user(other.owner, number)).collect();
     findings.extend(services(place));
     if neighbours::other_shm::domains(&place.root).contains(&number) {
         findings.push(other_shm(number));
@@ -92,7 +92,7 @@ pub fn other_directory(place: &Place, host: &Host, domain: &str) -> Option<Findi
 pub fn hidden_users(host: &Host, domain: &str) -> Vec<Finding> {
     let Ok(number) = domain.parse::<u64>() else { return Vec::new() };
     let hidden = host.hidden.iter().filter(|neighbour| neighbour.domains.contains(&number));
-    hidden.map(|neighbour| other_user(neighbour.whose, number)).collect()
+    hidden.map(|neighbour| other_user(neighbour.owner, number)).collect()
 }
 
 /// A finding that another user or group has nodes with this domain ID.

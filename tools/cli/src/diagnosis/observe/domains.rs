@@ -28,8 +28,8 @@ impl Domains {
     pub fn find(place: &Place) -> Domains {
         let mut all = Domains::of_owner(place, place.access, owner_of(place.access));
         for neighbour in neighbours(&place.root, place.access) {
-            let of_theirs = |access| Domains::of_owner(place, access, neighbour.whose).readable;
-            let theirs = neighbour.whose.access().map(of_theirs).unwrap_or_default();
+            let of_theirs = |access| Domains::of_owner(place, access, neighbour.owner).readable;
+            let theirs = neighbour.owner.access().map(of_theirs).unwrap_or_default();
             if theirs.is_empty() {
                 all.hidden.push(neighbour);
             }

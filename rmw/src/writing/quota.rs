@@ -8,11 +8,11 @@ use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
 
 /// A queue that has reached its share asks the file system again after this many nanoseconds, or after a shortage.
-const RECHECK: u64 = 100_000_000;
+const RECHECK_PERIOD_NS: u64 = 100_000_000;
 
 /// A queue that wants a larger share takes only blocks that their owners have not used for this many nanoseconds. So it
 /// leaves a steady publisher its buffers.
-const UNUSED: u64 = 1_000_000_000;
+const MIN_UNUSED_NS: u64 = 1_000_000_000;
 
 /// How a queue wants to grow.
 pub(crate) struct Growth<'a> {
@@ -26,14 +26,14 @@ pub(crate) struct Growth<'a> {
     pub(crate) ceiling: &'a dyn Fn(Space) -> u64,
     /// The rank of the unread sample that a larger share would save. If there is one, it is worth freeing the memory of
     /// others.
-    pub(crate) at_stake: Option<Rank>,
-    /// The data writer, if the queue is its ring. Only a ring has a [share for promises](Allowance::share_for_promises).
+    pub(crate) at_risk: Option<Rank>,
+    /// The data writer, if the queue is its ring. Only a ring has a [share for promises](Quota::share_for_promises).
     pub(crate) ring_of: Option<SlotId>,
 }
 
 /// How many bytes a queue may use, as of the last time it asked the file system.
 #[derive(Default)]
-pub(crate) struct Allowance {
+pub(crate) struct Quota {
     share: u64,
     /// The share that the queue would have had without the expendable samples of others, when it last lacked memory.
     share_without_expendable: u64,
@@ -41,16 +41,16 @@ pub(crate) struct Allowance {
     /// The queue may use this many bytes without asking again. This is at most `share`.
     granted: u64,
     /// When the queue last asked, in ns of CLOCK_MONOTONIC, if it got less than it needed.
-    refused_at: Option<u64>,
-    /// What was [at stake](Growth::at_stake) then, and so what was freed before the answer.
-    at_stake: Option<Rank>,
+    denied_at: Option<u64>,
+    /// What was [at stake](Growth::at_risk) then, and so what was freed before the answer.
+    at_risk: Option<Rank>,
     /// How many shortages the domain had reported then.
     shortages: u64,
     /// The size of the file system. `None`: it has no limit, or the queue has not asked yet.
     file_system_bytes: Option<u64>,
 }
 
-impl Allowance {
+impl Quota {
     /// How many bytes the queue may use before it drops unread samples.
     #[inline]
     pub(crate) fn share(&self) -> u64 {
@@ -92,55 +92,55 @@ impl Allowance {
 
     /// Whether the queue has just learned that it may not use so many bytes. An answer for which less was freed is
     /// no reason to drop a sample of a higher rank.
-    pub(crate) fn has_refused(&self, needed: u64, at_stake: Option<Rank>) -> bool {
-        let is_recent = |time| mono_ns().saturating_sub(time) < RECHECK;
-        needed > self.share && self.at_stake >= at_stake && self.refused_at.is_some_and(is_recent)
+    pub(crate) fn was_denied(&self, needed: u64, at_risk: Option<Rank>) -> bool {
+        let is_recent = |time| mono_ns().saturating_sub(time) < RECHECK_PERIOD_NS;
+        needed > self.share && self.at_risk >= at_risk && self.denied_at.is_some_and(is_recent)
     }
 
     /// The queue's share. Asks the file system first, if the answer may matter.
     pub(crate) fn share_for(&mut self, context: &Context, growth: &Growth<'_>) -> u64 {
-        let Growth { needed, at_stake, .. } = *growth;
-        if !self.covers(needed) && (!self.has_refused(needed, at_stake) || self.is_outdated(context)) {
-            self.ask(context, growth);
+        let Growth { needed, at_risk, .. } = *growth;
+        if !self.covers(needed) && (!self.was_denied(needed, at_risk) || self.is_outdated(context)) {
+            self.refresh(context, growth);
         }
         self.share
     }
 
     /// Asks the file system how much is free.
     #[cold]
-    pub(crate) fn ask(&mut self, context: &Context, growth: &Growth<'_>) {
-        let Growth { owned, needed, rule, at_stake, ring_of, .. } = *growth;
-        let mut found = self.measure(context, growth);
-        let could_fit = |found: Space| needed <= rule(Space { free: found.total, ..found }, 0);
-        if let Some(rank) = at_stake.filter(|_| needed > self.share && found.is_some_and(could_fit)) {
-            let evictable = context.room_for(0).free_unneeded(UNUSED);
-            found = self.measure(context, growth);
+    pub(crate) fn refresh(&mut self, context: &Context, growth: &Growth<'_>) {
+        let Growth { owned, needed, rule, at_risk, ring_of, .. } = *growth;
+        let mut space = self.measure(context, growth);
+        let could_fit = |space: Space| needed <= rule(Space { free: space.total, ..space }, 0);
+        if let Some(rank) = at_risk.filter(|_| needed > self.share && space.is_some_and(could_fit)) {
+            let evictable = context.reclaimer_for(0).free_unneeded(MIN_UNUSED_NS);
+            space = self.measure(context, growth);
             let expendable = ring_of.map_or(0, |publisher| evictable.expendable_of_others(publisher));
             self.share_without_expendable =
-                found.map_or(0, |found| rule(Space { free: found.free.saturating_add(expendable), ..found }, owned));
+                space.map_or(0, |space| rule(Space { free: space.free.saturating_add(expendable), ..space }, owned));
             if needed > self.share && needed <= self.ceiling {
                 let fits_with = |more: u64| {
-                    let with_more = |found: Space| Space { free: found.free.saturating_add(more), ..found };
-                    context.registry().dir().space().is_none_or(|found| needed <= rule(with_more(found), owned))
+                    let with_more = |space: Space| Space { free: space.free.saturating_add(more), ..space };
+                    context.registry().dir().space().is_none_or(|space| needed <= rule(with_more(space), owned))
                 };
                 // Small samples have less than the ordinary share. History gives way only once they lack that too.
-                let has_ordinary_share = found.is_some_and(|found| needed <= shares::share(found, owned));
+                let has_ordinary_share = space.is_some_and(|space| needed <= shares::share(space, owned));
                 evictable.shorten_queues(needed, if has_ordinary_share { Rank::Expendable } else { rank }, &fits_with);
-                found = self.measure(context, growth);
+                space = self.measure(context, growth);
             }
         }
-        self.granted = self.share.min(shares::grant(found, needed.max(owned)));
-        self.refused_at = (needed > self.share).then(mono_ns);
-        self.at_stake = at_stake;
+        self.granted = self.share.min(shares::grant(space, needed.max(owned)));
+        self.denied_at = (needed > self.share).then(mono_ns);
+        self.at_risk = at_risk;
         self.shortages = context.registry().shortage().count();
     }
 
     /// Computes the ceiling and the share from the space of the file system, and returns that space.
     fn measure(&mut self, context: &Context, growth: &Growth<'_>) -> Option<Space> {
-        let found = context.registry().dir().space();
-        self.file_system_bytes = found.map(|found| found.total);
-        self.ceiling = found.map_or(u64::MAX, growth.ceiling);
-        self.share = found.map_or(u64::MAX, |found| (growth.rule)(found, growth.owned)).min(self.ceiling);
-        found
+        let space = context.registry().dir().space();
+        self.file_system_bytes = space.map(|space| space.total);
+        self.ceiling = space.map_or(u64::MAX, growth.ceiling);
+        self.share = space.map_or(u64::MAX, |space| (growth.rule)(space, growth.owned)).min(self.ceiling);
+        space
     }
 }

@@ -6,7 +6,7 @@ use crate::values::clock::{mono_ns, wall_at};
 
 /// One point in time, on both the monotonic clock and the wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Moment {
+pub(crate) struct Timestamp {
     /// The kernel's `boot_id`, or zeros if it is unknown.
     pub(crate) boot: [u8; 16],
     /// Nanoseconds of CLOCK_MONOTONIC.
@@ -15,15 +15,15 @@ pub(crate) struct Moment {
     pub(crate) wall: i64,
 }
 
-impl Moment {
-    pub(crate) fn now() -> Moment {
+impl Timestamp {
+    pub(crate) fn now() -> Timestamp {
         let mono = mono_ns();
-        Moment { boot: boot(), mono, wall: wall_at(mono) }
+        Timestamp { boot: boot(), mono, wall: wall_at(mono) }
     }
 
     /// The nanoseconds that have passed since this moment. Uses the wall clock if the machine has rebooted since.
     pub(crate) fn age(self) -> u64 {
-        let now = Moment::now();
+        let now = Timestamp::now();
         if self.is_of_this_boot() {
             return now.mono.saturating_sub(self.mono);
         }
@@ -65,9 +65,9 @@ mod tests {
 
     #[test]
     fn what_was_sent_before_the_machine_was_started_is_older_than_everything_since_and_in_order() {
-        let now = Moment::now();
+        let now = Timestamp::now();
         let before =
-            |seconds: i64| Moment { boot: [9; 16], mono: u64::MAX / 2, wall: now.wall - seconds * 1_000_000_000 };
+            |seconds: i64| Timestamp { boot: [9; 16], mono: u64::MAX / 2, wall: now.wall - seconds * 1_000_000_000 };
         assert!(before(100).sent_at() < before(50).sent_at() && before(50).sent_at() < now.sent_at());
         assert!((50_000_000_000..60_000_000_000).contains(&before(50).age()));
         assert_eq!(before(-50).age(), 0, "the wall clock was set back");

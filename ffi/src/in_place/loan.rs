@@ -9,7 +9,7 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Lent, Publisher, Result, SharedBytes};
+use shoal_rmw::{Error, LoanedBuffer, Publisher, Result, SharedBytes};
 
 /// The spare bytes on each side of an array, in addition to the expected size of the other fields.
 const MARGIN: usize = crate::sys::SHOAL_IN_PLACE_MARGIN as usize;
@@ -48,7 +48,7 @@ impl Margins {
 }
 
 /// Lent memory for one serialized message. Dropping this returns the memory to its publisher.
-pub struct Room {
+pub struct ArrayLoan {
     lender: Lender,
     shared_bytes: Option<SharedBytes>,
     at: NonNull<u8>,
@@ -59,34 +59,34 @@ pub struct Room {
     sent: AtomicBool,
 }
 
-/// The owner of a room's memory.
+/// The owner of a loan's memory.
 enum Lender {
-    /// The memory is shared memory of this publisher, which stays alive until the `Room` is dropped.
-    Publisher(Arc<Publisher>, Lent),
+    /// The memory is shared memory of this publisher, which stays alive until the `ArrayLoan` is dropped.
+    Publisher(Arc<Publisher>, LoanedBuffer),
     /// The memory is on the heap, because the context was shut down. Only a publisher of another context can send the
     /// message, as a copy.
     Heap(#[expect(dead_code, reason = "dropped to free the memory")] Box<[u128]>),
 }
 
 // SAFETY: any thread may write to the memory, and the API allows one user at a time.
-unsafe impl Send for Room {}
+unsafe impl Send for ArrayLoan {}
 // SAFETY: nothing writes to the memory through a shared reference, except `body`, whose caller guarantees exclusive
 // access.
-unsafe impl Sync for Room {}
+unsafe impl Sync for ArrayLoan {}
 
-impl Room {
+impl ArrayLoan {
     /// Lends memory for an array of `bytes` bytes with elements of `width` bytes, and for the other fields `around` it.
     ///
     /// # Errors
     /// There is not enough shared memory.
-    pub fn new(publisher: Result<Arc<Publisher>>, bytes: usize, width: usize, around: Around) -> Result<Room> {
+    pub fn new(publisher: Result<Arc<Publisher>>, bytes: usize, width: usize, around: Around) -> Result<ArrayLoan> {
         let before = around.before.next_multiple_of(width) + MARGIN;
         let size = [before, around.after, MARGIN].iter().try_fold(bytes, |sum, part| sum.checked_add(*part));
         let size = size.filter(|size| u32::try_from(*size).is_ok()).ok_or_else(|| {
             Error::InvalidArgument(format!("{bytes} bytes do not fit into a message, which can have {}", u32::MAX))
         })?;
         let lent = publisher.and_then(|publisher| {
-            let lent = publisher.lend_room(size)?;
+            let lent = publisher.borrow_buffer(size)?;
             Ok((Lender::Publisher(publisher, lent), lent.at()))
         });
         let (lender, at) = match lent {
@@ -98,10 +98,10 @@ impl Room {
             lent => lent?,
         };
         let shared_bytes = match &lender {
-            Lender::Publisher(publisher, lent) => publisher.bytes_of_room(*lent).ok(),
+            Lender::Publisher(publisher, lent) => publisher.bytes_of_buffer(*lent).ok(),
             Lender::Heap(_) => None,
         };
-        Ok(Room { lender, shared_bytes, at, size, before, kept: false.into(), sent: false.into() })
+        Ok(ArrayLoan { lender, shared_bytes, at, size, before, kept: false.into(), sent: false.into() })
     }
 
     /// Keeps the array readable after it was sent.
@@ -111,7 +111,7 @@ impl Room {
     pub fn keep(&self) -> Result<()> {
         if let Lender::Publisher(publisher, lent) = &self.lender {
             if !self.is_kept() {
-                publisher.keep_room(*lent)?;
+                publisher.keep_buffer(*lent)?;
             }
         }
         self.kept.store(true, Ordering::Relaxed);
@@ -136,24 +136,24 @@ impl Room {
 
     /// The address of the array's first element.
     pub fn array(&self) -> *mut u8 {
-        // SAFETY: the room is longer than `before` bytes.
+        // SAFETY: the loan is longer than `before` bytes.
         unsafe { self.at.add(self.before) }.as_ptr()
     }
 
-    /// All bytes of the room, if they are in shared memory.
+    /// All bytes of the loan, if they are in shared memory.
     pub fn shared_bytes(&self) -> Option<SharedBytes> {
         self.shared_bytes.clone()
     }
 
-    /// The byte range of the room for a message of `size` bytes whose array is at offset `before`. `None` if the
-    /// message does not fit around the array, or if its offset in the room does not fit into the 16 bits in which a
+    /// The byte range of the loan for a message of `size` bytes whose array is at offset `before`. `None` if the
+    /// message does not fit around the array, or if its offset in the loan does not fit into the 16 bits in which a
     /// sample stores it.
     pub fn part_for(&self, size: usize, before: usize) -> Option<Range<usize>> {
         let start = self.before.checked_sub(before).filter(|start| u16::try_from(*start).is_ok())?;
         (size <= self.size - start).then(|| start..start + size)
     }
 
-    /// The bytes of the room in the range `part`.
+    /// The bytes of the loan in the range `part`.
     ///
     /// # Safety
     /// [`part_for`](Self::part_for) has returned the part, and nothing else uses the memory during 'a.
@@ -163,7 +163,7 @@ impl Room {
     }
 
     /// The loan, if this publisher has lent the memory and has not sent it yet.
-    pub fn lent_by(&self, publisher: &Arc<Publisher>) -> Option<Lent> {
+    pub fn lent_by(&self, publisher: &Arc<Publisher>) -> Option<LoanedBuffer> {
         match &self.lender {
             Lender::Publisher(lender, lent) => (Arc::ptr_eq(lender, publisher) && !self.is_sent()).then_some(*lent),
             Lender::Heap(_) => None,
@@ -171,10 +171,10 @@ impl Room {
     }
 }
 
-impl Drop for Room {
+impl Drop for ArrayLoan {
     fn drop(&mut self) {
         if let Lender::Publisher(publisher, lent) = &self.lender {
-            publisher.return_room(*lent);
+            publisher.return_buffer(*lent);
         }
     }
 }

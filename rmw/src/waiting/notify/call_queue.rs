@@ -6,13 +6,13 @@
 //! A round checks one entry after the other, so it may miss a response, and then find a message that was sent after
 //! that response. Such a message was sent after the round began. So it is left to the next round.
 
-use crate::domain::callbacks::interface::Key;
+use crate::domain::callbacks::interface::CallbackKey;
 use crate::values::clock::mono_ns;
 
 /// An entry's callback, and the total of its arrivals that it is to know of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
-    pub(super) key: Key,
+    pub(super) key: CallbackKey,
     /// The serial number of the `set` call that installed the callback.
     pub(super) setting: u64,
     pub(super) total: u64,
@@ -20,7 +20,7 @@ pub(super) struct Call {
 
 /// The result of one round.
 #[derive(Default)]
-pub(super) struct Agenda {
+pub(super) struct CallQueue {
     /// When the round began, in ns of CLOCK_MONOTONIC.
     start: u64,
     /// How many calls senders had left to the thread by then. The round finds all of them.
@@ -29,7 +29,7 @@ pub(super) struct Agenda {
     calls: Vec<(u64, Call)>,
 }
 
-impl Agenda {
+impl CallQueue {
     pub(super) fn begin_round(&mut self, deferred: u64, now: u64) {
         self.deferred = deferred;
         self.start = now;
@@ -87,14 +87,14 @@ mod tests {
     use super::*;
 
     /// The keys and totals of the calls for entries with so many unreported arrivals, and with these known times.
-    fn calls(entries: &[(u64, &[u64])]) -> Vec<(Key, u64)> {
-        let mut agenda = Agenda::default();
-        agenda.begin_round(0, 100);
+    fn calls(entries: &[(u64, &[u64])]) -> Vec<(CallbackKey, u64)> {
+        let mut call_queue = CallQueue::default();
+        call_queue.begin_round(0, 100);
         for (key, (total, times)) in (0..).zip(entries) {
-            agenda.add(0, Call { key, setting: 0, total: *total }, &mut times.to_vec());
+            call_queue.add(0, Call { key, setting: 0, total: *total }, &mut times.to_vec());
         }
-        agenda.sort();
-        std::iter::from_fn(|| agenda.next()).map(|call| (call.key, call.total)).collect()
+        call_queue.sort();
+        std::iter::from_fn(|| call_queue.next()).map(|call| (call.key, call.total)).collect()
     }
 
     #[test]

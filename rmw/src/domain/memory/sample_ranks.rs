@@ -14,7 +14,7 @@ use crate::domain::extensions::work_queue;
 use crate::domain::matching::{self, is_lossless};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key, wants_unread};
-use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
+use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
 
 /// What the readers of one route want.
 #[derive(Clone, Copy)]
@@ -41,7 +41,7 @@ impl Wanted {
 
 /// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
 /// then.
-pub(super) struct SampleNeeds<'a> {
+pub(super) struct SampleRanker<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
     /// The size of the file system.
@@ -49,7 +49,7 @@ pub(super) struct SampleNeeds<'a> {
     known: HashMap<Route, Wanted>,
 }
 
-impl<'a> SampleNeeds<'a> {
+impl<'a> SampleRanker<'a> {
     pub(super) fn new(registry: &'a Registry, peers: &'a Peers) -> Self {
         let total_bytes = registry.dir().space().map_or(u64::MAX, |space| space.total);
         Self { registry, peers, total_bytes, known: HashMap::new() }
@@ -63,7 +63,7 @@ impl<'a> SampleNeeds<'a> {
         if age >= wanted.lifespan {
             return None;
         }
-        let of_follower = (wanted.awaits_follower && age < FOLLOWER_PATIENCE).then_some(Rank::Expendable);
+        let of_follower = (wanted.awaits_follower && age < FOLLOWER_TIMEOUT).then_some(Rank::Expendable);
         wanted.kept.rank_of(wanted.head.saturating_sub(sample.sequence)).or(of_follower)
     }
 

@@ -10,12 +10,12 @@ use crate::values::messages::not_on_loan;
 /// One loan of a publisher's memory. After the loan has ended, another thread may borrow the same memory. That is a
 /// different loan, with a different number.
 #[derive(Clone, Copy, Debug)]
-pub struct Lent {
+pub struct LoanedBuffer {
     at: NonNull<u8>,
     number: u64,
 }
 
-impl Lent {
+impl LoanedBuffer {
     /// The address of the first byte that is lent.
     pub fn at(self) -> NonNull<u8> {
         self.at
@@ -47,25 +47,25 @@ struct LentChunk {
 }
 
 impl PublisherLoans {
-    pub(super) fn begin(&mut self, at: NonNull<u8>, reserved: Reservation) -> Lent {
+    pub(super) fn begin(&mut self, at: NonNull<u8>, reserved: Reservation) -> LoanedBuffer {
         self.made += 1;
         let address = at.addr().get();
         let index = self.chunks.partition_point(|chunk| chunk.address < address);
         self.chunks.insert(index, LentChunk { address, number: self.made, reserved });
-        Lent { at, number: self.made }
+        LoanedBuffer { at, number: self.made }
     }
 
-    pub(super) fn find(&self, at: *const u8) -> Option<Lent> {
-        Some(Lent { at: NonNull::new(at.cast_mut())?, number: self.chunks[self.index_at(at)?].number })
+    pub(super) fn find(&self, at: *const u8) -> Option<LoanedBuffer> {
+        Some(LoanedBuffer { at: NonNull::new(at.cast_mut())?, number: self.chunks[self.index_at(at)?].number })
     }
 
-    pub(super) fn get(&self, lent: Lent) -> Option<&Reservation> {
-        Some(&self.chunks[self.index_of(lent)?].reserved)
+    pub(super) fn get(&self, buffer: LoanedBuffer) -> Option<&Reservation> {
+        Some(&self.chunks[self.index_of(buffer)?].reserved)
     }
 
     /// Ends a loan, and returns its chunk. `None` if the loan has ended before.
-    pub(super) fn end(&mut self, lent: Lent) -> Option<Reservation> {
-        let index = self.index_of(lent)?;
+    pub(super) fn end(&mut self, buffer: LoanedBuffer) -> Option<Reservation> {
+        let index = self.index_of(buffer)?;
         Some(self.chunks.remove(index).reserved)
     }
 
@@ -73,8 +73,8 @@ impl PublisherLoans {
         self.chunks.binary_search_by_key(&at.addr(), |chunk| chunk.address).ok()
     }
 
-    fn index_of(&self, lent: Lent) -> Option<usize> {
-        self.index_at(lent.at.as_ptr()).filter(|index| self.chunks[*index].number == lent.number)
+    fn index_of(&self, buffer: LoanedBuffer) -> Option<usize> {
+        self.index_at(buffer.at.as_ptr()).filter(|index| self.chunks[*index].number == buffer.number)
     }
 
     pub(super) fn len(&self) -> usize {

@@ -8,10 +8,10 @@ use super::list::SourceList;
 use super::source::Source;
 use super::window::Window;
 use crate::reading::data_reader::fate::{Fate, Fates, LossCause};
-use crate::reading::data_reader::remote_losses::Step;
+use crate::reading::data_reader::remote_losses::MessageGap;
 use crate::reading::data_reader::setup::ReaderSetup;
 
-pub(crate) struct Ledger {
+pub(crate) struct SampleCounts {
     setup: Arc<ReaderSetup>,
     fates: Fates,
     /// A data writer was dropped with unread samples, and no event of a stream has said so yet.
@@ -20,7 +20,7 @@ pub(crate) struct Ledger {
     pub(crate) lost_of_ended: u64,
 }
 
-impl Ledger {
+impl SampleCounts {
     pub(super) fn new(setup: Arc<ReaderSetup>) -> Self {
         Self { setup, fates: Fates::default(), has_cut_stream: Cell::new(false), lost_of_ended: 0 }
     }
@@ -31,24 +31,24 @@ impl Ledger {
 
     /// Moving a watermark calls this. Call it only for samples that no watermark passes, such as items of work queues.
     #[inline(always)]
-    pub(crate) fn count(&mut self, count: u64, fate: Fate) {
+    pub(crate) fn add(&mut self, count: u64, fate: Fate) {
         self.fates.add(count, fate, &self.setup);
     }
 
     /// Gives a sample that leaves the filter's queue its final fate.
     pub(super) fn dequeue(&mut self, fate: Fate) {
         self.fates.queued -= 1;
-        self.count(1, fate);
+        self.add(1, fate);
     }
 
     /// Gives all samples with the fate [`Fate::Unfiltered`] their final one.
-    pub(crate) fn settle_unfiltered(&mut self, fate: Fate) {
+    pub(crate) fn resolve_unfiltered(&mut self, fate: Fate) {
         let count = std::mem::take(&mut self.fates.unfiltered);
-        self.count(count, fate);
+        self.add(count, fate);
     }
 
     /// Warns if the `depth` has just left a late joiner with nothing of the history of the source at `index`.
-    pub(crate) fn warn_if_left_out(&self, list: &SourceList, index: usize, depth: u64) {
+    pub(crate) fn warn_if_history_skipped(&self, list: &SourceList, index: usize, depth: u64) {
         let source = &list[index];
         if self.fates.delivered > 0 || source.start >= source.bound || list.has_unread(source) {
             return;
@@ -56,7 +56,7 @@ impl Ledger {
         let history = |source: &Source| source.bound.min(source.latched.unwrap_or(0).into());
         let needed = list.iter().filter(|source| source.is_reading()).map(history).sum();
         if needed > depth {
-            self.setup.losses.mention(needed, LossCause::LeftOut);
+            self.setup.losses.log_total(needed, LossCause::LeftOut);
         }
     }
 
@@ -80,8 +80,8 @@ impl Ledger {
         let lost = if has_depth { count.min(window.depth) } else { count };
         self.has_cut_stream.set(true);
         self.lost_of_ended = self.lost_of_ended.saturating_add(lost);
-        self.count(count - lost, Fate::Replaced);
-        self.count(lost, Fate::Lost(LossCause::Ended));
+        self.add(count - lost, Fate::Replaced);
+        self.add(lost, Fate::Lost(LossCause::Ended));
         true
     }
 
@@ -100,12 +100,12 @@ impl Ledger {
         let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
         let Some(record) = slot.and_then(|slot| self.setup.context.registry().graph().record(slot)) else { return };
         let new = source.remote_losses.take_new(record, &self.setup);
-        self.count(new, Fate::Lost(LossCause::OnTheWay));
+        self.add(new, Fate::Lost(LossCause::OnTheWay));
     }
 
     /// Counts what a best-effort reader has missed before an early copy, unless the proxy has counted that.
-    pub(super) fn count_gap(&mut self, source: &mut Source, step: Step) {
+    pub(super) fn count_gap(&mut self, source: &mut Source, between: MessageGap) {
         self.count_losses_of_proxy(source);
-        self.count(source.remote_losses.pass(step), Fate::Lost(LossCause::OnTheWay));
+        self.add(source.remote_losses.on_message(between), Fate::Lost(LossCause::OnTheWay));
     }
 }
