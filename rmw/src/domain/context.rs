@@ -189,7 +189,7 @@ impl Context {
         &self.join_options
     }
 
-    /// 64 random bits that tell the contexts of a domain apart. GIDs begin with them.
+    /// 64 random bits that distinguish the contexts of a domain. GIDs begin with them.
     pub fn id(&self) -> u64 {
         self.registry.context_id()
     }
@@ -222,8 +222,8 @@ impl Context {
         self.has_awaited_endpoints.store(true, Ordering::Relaxed);
     }
 
-    /// Shuts the context down, and hides its entities at once. Publishers of release 0.4.0 and older tell only by that
-    /// whether the process of a remote reader has ended, and so whether to keep samples for its successor.
+    /// Shuts the context down, and hides its entities at once. Publishers of release 0.4.0 and older can see only from
+    /// that whether the process of a remote reader has ended, and so whether to keep samples for its successor.
     ///
     /// # Errors
     /// As [`shutdown`](Self::shutdown).
@@ -333,7 +333,7 @@ impl Context {
         self.dir().replace(&notes::file(self.id(), name), bytes)
     }
 
-    /// Which samples each subscription of the domain wants (its *demand*), by GID. The graph's change counter moves
+    /// Which samples each subscription of the domain wants (its [`Demand`]), by GID. The graph's change counter moves
     /// whenever a demand changes.
     pub fn demands(&self) -> HashMap<Gid, Demand> {
         notes::read_demands(self.dir())
@@ -362,7 +362,7 @@ impl Context {
         Cache::new(self.arena.clone())
     }
 
-    /// Begins the search for `size` bytes, for a call that may find the file system full.
+    /// A reclaimer that can free `size` bytes, for a call that may find the file system full.
     pub(crate) fn reclaimer_for(&self, size: u64) -> Reclaimer<'_> {
         Reclaimer::new(&self.registry, &self.peers, &self.closed, &self.join_options, &self.reclaim_state, size)
     }
@@ -460,7 +460,8 @@ impl Context {
         self.gate.step_state(&self.registry)
     }
 
-    /// Tells later lock-step runs which threads are older than the context's nodes.
+    /// Records for later lock-step runs which threads are older than the context's nodes. For the first node, warns if
+    /// a bridge ignores its limit to localhost.
     pub(crate) fn on_node_created(&self, name: &str) {
         self.gate.on_node_created();
         if self.is_limited_to_localhost && !self.has_had_node.swap(true, Ordering::Relaxed) {
@@ -472,8 +473,8 @@ impl Context {
         self.is_limited_to_localhost
     }
 
-    /// Tells a lock-step run that this thread takes from an endpoint. Call this before each take, without holding the
-    /// endpoint's lock.
+    /// Reports to a lock-step run that this thread takes from an endpoint. Call this before each take, without holding
+    /// the endpoint's lock.
     #[inline]
     pub(crate) fn on_take(&self, slot: SlotId) {
         if let Some(gate) = self.gate() {
@@ -488,7 +489,7 @@ impl Context {
         }
     }
 
-    /// Tells a lock-step run that this thread may soon wait for a response. Call this before sending a request.
+    /// Reports to a lock-step run that this thread may soon wait for a response. Call this before sending a request.
     #[inline]
     pub(crate) fn on_request(&self, client: SlotId) {
         if let Some(gate) = self.gate().filter(|_| !self.registry.is_forked()) {
@@ -500,7 +501,7 @@ impl Context {
         self.next_endpoint.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Takes a data writer (a sending endpoint) out of the graph. Its memory is freed once its matched readers have
+    /// Takes a data writer out of the graph. Its memory is freed once its matched readers have
     /// read it.
     pub(crate) fn retire_writer(&self, slot: SlotId, memory: WriterMemory) {
         if self.is_intact() {

@@ -47,7 +47,7 @@ pub struct EndpointInfo {
 /// Topic or service names, each with the sorted list of types that are used with that name.
 pub type NamesAndTypes = Vec<(String, Vec<String>)>;
 
-/// The live entities of these kinds. First *sweeps*: finds killed processes and removes their entities.
+/// The live entities of these kinds. First removes the entities of killed processes.
 fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Item = Detail> + 'a> {
     context.check()?;
     context.registry().sweep();

@@ -1,8 +1,8 @@
 //! The one place at which an endpoint counts the messages that it has lost against its QoS, and logs why. Most programs
 //! do not handle the lost event, and services and clients have none.
 //!
-//! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per [`LOG_PERIOD_NS`],
-//! and when the endpoint is destroyed.
+//! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per
+//! [`LOG_PERIOD_NS`], and when the endpoint is destroyed.
 
 use std::path::Path;
 use std::sync::mpsc::{channel, sync_channel, Receiver, SyncSender};
@@ -69,7 +69,7 @@ impl Losses {
         losses
     }
 
-    /// Shows lost messages to observers, and makes a line due if the user has to know of them.
+    /// Shows lost messages to observers, and schedules a log line if `is_logged`.
     #[cold]
     pub(crate) fn add(&self, registry: &Registry, count: u64, cause: LossCause, is_logged: bool) {
         if count == 0 {
@@ -84,7 +84,7 @@ impl Losses {
         registry.doorbell().wake();
     }
 
-    /// Makes a line due for a total that does not count as this endpoint's loss.
+    /// Schedules a log line for a total that does not count as this endpoint's loss.
     #[cold]
     pub(crate) fn log_total(&self, total: u64, cause: LossCause) {
         self.raise(&mut self.tally.lock(), cause, total);
@@ -104,7 +104,8 @@ impl Losses {
         }
     }
 
-    /// Notes that not all messages are wanted: a filter rejects some, or a bridge repeats them. Bounds skip them unseen.
+    /// Records that not all messages are wanted: a filter rejects some, or a bridge repeats them. Bounds skip them
+    /// unseen.
     #[cold]
     pub(crate) fn expect_unwanted(&self) {
         self.tally.lock().may_skip_unwanted = true;
@@ -122,7 +123,7 @@ impl Losses {
 
     fn raise(&self, tally: &mut Tally, cause: LossCause, total: u64) {
         let logged = tally.logged[cause as usize];
-        // That the user expects every message is only a guess, which is worth one line.
+        // It is only a guess that the user expects every message, so that cause is logged only once.
         if total > tally.totals[cause as usize] && (cause != LossCause::Depth || logged == 0) {
             tally.totals[cause as usize] = total;
             self.due_at.fetch_min(if logged == 0 { 0 } else { tally.pause_end }, Ordering::Relaxed);
@@ -154,7 +155,7 @@ impl Losses {
         }
     }
 
-    /// Whether a line is due, and this thread has to see to it.
+    /// Whether a line is due, and this thread has to write it.
     #[inline]
     fn claim_due_line(&self) -> bool {
         let due_at = self.due_at.load(Ordering::Relaxed);
@@ -236,8 +237,8 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
              {larger}"
         ),
         LossCause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
-        // The total is neither exact nor a bound: a bridge does not know which part of a lost history a late joiner would
-        // have kept, and `rmw_zenoh_cpp` hides some losses.
+        // The total is neither exact nor a bound: a bridge does not know which part of a lost history a late joiner
+        // would have kept, and `rmw_zenoh_cpp` hides some losses.
         LossCause::OnTheWay | LossCause::Interruption => format!(
             "{role} of {name} has lost {what}s{result}, because a bridge could not pass them on. `shoal why {name}` \
              shows the link"

@@ -132,8 +132,8 @@ pub type FindType = fn(&str, &TypeHash) -> Option<TypeModel>;
 /// The lock also keeps two threads from writing the same note.
 static FIND_TYPE: ForkSafe<Option<FindType>> = ForkSafe::new(None);
 
-/// Names the ROS 2 distribution of this process, and the function that finds its types. Call it before the first context
-/// is created. Programs without type supports, such as the recorder, do not call it.
+/// Names the ROS 2 distribution of this process, and the function that finds its types. Call it before the first
+/// context is created. Programs without type supports, such as the recorder, do not call it.
 pub fn describe_process(distribution: &'static str, find_type: FindType) {
     set_distribution(distribution);
     *FIND_TYPE.lock() = Some(find_type);
@@ -157,8 +157,8 @@ impl std::fmt::Display for TypeUser<'_> {
     }
 }
 
-/// Which fields differ between the types of two endpoints. `other_definition` is another definition of the type, such as the
-/// installed one. `None` if the definitions are not known.
+/// Which fields differ between the types of two endpoints. `other_definition` is another definition of the type, such
+/// as the installed one. `None` if the definitions are not known.
 pub fn changed_fields(
     dir: &DomainDir,
     users: [TypeUser<'_>; 2],

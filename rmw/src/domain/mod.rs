@@ -1,19 +1,8 @@
-//! The domain: a context's membership, the graph, the other contexts' memory, and how threads are woken.
+//! The domain, as one context sees it: the context's membership, the graph, the memory of other contexts, and how
+//! threads are woken.
 //!
-//! - `context`: one membership of one domain
-//! - `place`: where the shared files are, and who may use them
-//! - `graph`: graph queries
-//! - `matching`: which endpoints match
-//! - `memory`: other contexts' memory, shares and eviction
-//! - `wakeup`: unread marks, and polling before a sleep
-//! - `read_ahead`: copying a long array in place of a sleep
-//! - `callbacks`: the interface to the user's callbacks
-//! - `endpoint_lock`: the lock of a data writer or data reader
-//! - `losses`: counting and logging lost messages
-//! - `notes`: small files with data that does not fit into the registry
-//! - `neighbours`: nodes that this process cannot communicate with
-//! - `extensions`: what keys, journals, work queues and counters share in the domain
-//! - `lock_step`: lock-step runs
+//! Start with `context`, which owns the rest. Data writers and data readers use `matching` to find their peers,
+//! `memory` to map and share the peers' memory, and `wakeup` to mark and wait.
 
 pub(crate) mod callbacks;
 pub(crate) mod context;

@@ -1,4 +1,4 @@
-//! Entering the ROS graph, which publishers, subscriptions, services and clients all do. Each claims a *slot* in the
+//! Registering a publisher, subscription, service or client in the ROS graph. Each claims a slot in the
 //! registry.
 
 use std::sync::Arc;

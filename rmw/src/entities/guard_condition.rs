@@ -9,8 +9,7 @@ use shoal_shm::wait::Trigger;
 
 use crate::domain::context::Context;
 
-/// A flag that ends a wait. It is set by the user, by a change of the graph, or by the *credit* of a stream: a
-/// publisher with flow control may send more chunks.
+/// A flag that ends a wait. It is set by the user, by a change of the graph, or by the credit of a stream.
 pub struct GuardCondition {
     trigger: Arc<Trigger>,
     kind: GuardKind,
@@ -84,7 +83,8 @@ impl GuardCondition {
         matches!(self.kind, GuardKind::Graph(_))
     }
 
-    /// The registry of the condition's context. `None` for a user's condition: see [`other_context`](Self::other_context).
+    /// The registry of the condition's context. `None` for a user's condition: see
+    /// [`other_context`](Self::other_context).
     pub(crate) fn registry(&self) -> Option<&Arc<Registry>> {
         match &self.kind {
             GuardKind::User(_) => None,

@@ -39,8 +39,8 @@ impl Node {
     }
 
     /// Works like [`new`](Self::new), for a node that only watches. Its subscriptions are best effort and
-    /// [passive](shoal_registry::Detail::is_passive): no other node counts or matches them, and no bridge carries a topic
-    /// for them. The `active_topics` are exempt. Lock-step runs leave the node's context out.
+    /// [passive](shoal_registry::Detail::is_passive): no other node counts or matches them, and no bridge carries a
+    /// topic for them. The `active_topics` are exempt. Lock-step runs leave the node's context out.
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -173,7 +173,7 @@ impl FailureReport {
         self.domain.root == other.root && self.domain.domain == other.domain
     }
 
-    /// Notes a node that the process has created.
+    /// Records a node that the process has created.
     pub fn add_node(&mut self, name: &str, namespace: &str) {
         if self.nodes.len() < MAX_REPORTED_NODES {
             self.nodes.insert((name.to_owned(), namespace.to_owned()));

@@ -53,7 +53,9 @@ impl Publisher {
         let info = WriterInfo { slot: registered.slot, channel: registered.channel, qos, readers: Kind::Subscription };
         let gid = gid(context.registry().context_id(), Kind::Publisher, registered.endpoint);
         let data_writer = DataWriter::new(context, info, ty.fixed_size);
-        journal.map_or(Ok(()), |options| data_writer.begin_journal(&options))?;
+        if let Some(options) = journal {
+            data_writer.begin_journal(&options)?;
+        }
         context.registry().slots().publish(registered.slot);
         data_writer.expect_followers(topic);
         let events = Events::of_publisher(topic, &data_writer);
@@ -64,7 +66,8 @@ impl Publisher {
         Ok(publisher)
     }
 
-    /// Makes the depth of the history, and of each subscription, count for each key. Call this before the first publish.
+    /// Makes the depth of the history, and of each subscription, count for each key. Call this before the first
+    /// publish.
     ///
     /// # Errors
     /// The publisher has sent a message already, or there is no shared memory.
@@ -110,8 +113,8 @@ impl Publisher {
     }
 
     /// Lends memory for a serialized message of at most `size` bytes. The user writes the message there, and then
-    /// passes the memory to [`publish_buffer`](Self::publish_buffer) or [`return_buffer`](Self::return_buffer). The memory
-    /// starts on a cache line, and is not cleared.
+    /// passes the memory to [`publish_buffer`](Self::publish_buffer) or [`return_buffer`](Self::return_buffer). The
+    /// memory starts on a cache line, and is not cleared.
     ///
     /// # Errors
     /// There is no shared memory, or the context was shut down.
@@ -120,8 +123,8 @@ impl Publisher {
     }
 
     /// Works like [`publish`](Self::publish), for a message that the user has serialized into the bytes `body` of
-    /// memory from [`borrow_buffer`](Self::borrow_buffer). Calls `stamped` just before readers can find the message, like
-    /// [`Outgoing::stamped`].
+    /// memory from [`borrow_buffer`](Self::borrow_buffer). Calls `stamped` just before readers can find the message,
+    /// like [`Outgoing::stamped`].
     ///
     /// # Errors
     /// As [`publish`](Self::publish). The user still has the memory if [`is_on_loan`](Self::is_on_loan) returns true.

@@ -83,8 +83,8 @@ impl Outdated {
         Ok(Outdated { bytes: files.iter().map(|file| file.bytes).sum(), files })
     }
 
-    /// Removes the oldest files while all files together have more than `max_bytes` bytes, or while the oldest file has only
-    /// messages older than `age` ns. An `age` of 0 means no limit.
+    /// Removes the oldest files while all files together have more than `max_bytes` bytes, or while the oldest file has
+    /// only messages older than `age` ns. An `age` of 0 means no limit.
     pub(super) fn keep_bounds(&mut self, folder: &Folder, max_bytes: u64, age: u64) {
         while self.files.front().is_some_and(|oldest| self.bytes > max_bytes || age > 0 && oldest.last.age() > age) {
             let Some(oldest) = self.files.pop_front() else { return };

@@ -1,5 +1,5 @@
-//! Reading one file of a journal, from its first message to its last. Each message is stored as a *record*: a
-//! fixed-size *head*, then the body.
+//! Reading one file of a journal, from its first message to its last. Each message is stored as a record: a fixed-size
+//! head, then the body.
 
 use std::fs::File;
 use std::io;

@@ -4,9 +4,8 @@
 //! This layer deals only with files, message numbers and bodies. The data writer appends its samples, and the data
 //! reader reads the messages that are no longer in shared memory.
 //!
-//! Files, in order of dependency: `timestamp`, `format` (bytes), `file` (reading one file), `folder` (finding the files),
-//! `outdated` (journals of an earlier type), `idle` (journals without a publisher), `writer`, `take_over` (which journal
-//! a publisher continues), `cursor` (reading by number), `stored` (reading by path).
+//! Start with `format`. A publisher gets its journal in `take_over`, and appends to it in `writer`. A reader finds
+//! messages by number through `cursor`.
 
 mod cleanup;
 pub(crate) mod cursor;

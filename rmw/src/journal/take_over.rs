@@ -45,7 +45,10 @@ impl Writer {
 fn take_over(folder: &Arc<Folder>, options: &JournalOptions, source: &TopicInfo) -> io::Result<Writer> {
     'again: for attempt in 0..MAX_ATTEMPTS {
         let file_ids = folder.file_ids()?;
-        let (mut journal, mut last, mut old, mut _lock) = (None, 0, &[][..], None);
+        let mut journal = None;
+        let mut last = 0;
+        let mut old = &[][..];
+        let mut _lock = None;
         for own in file_ids.chunk_by(|one, next| one.journal == next.journal) {
             let found = match try_take_over(folder, own, source) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Found::Changed,

@@ -17,8 +17,8 @@ use crate::journal::format::{Header, RecordHead, TopicInfo, ALIGNMENT, HEAD_BYTE
 use crate::journal::timestamp::Timestamp;
 use crate::values::options::JournalOptions;
 
-/// A file gets at most 1/`FILES_PER_JOURNAL` of the journal's size and age limits, so that only a part of the journal is removed at
-/// a time.
+/// A file gets at most 1/`FILES_PER_JOURNAL` of the journal's size and age limits, so that only a part of the journal
+/// is removed at a time.
 const FILES_PER_JOURNAL: u64 = 4;
 /// The maximum length of a file in bytes, unless a single message is longer.
 const MAX_FILE_BYTES: u64 = 16 << 20;

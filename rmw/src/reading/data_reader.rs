@@ -1,7 +1,6 @@
-//! The data reader: the reading half of a subscription, a service or a *relay* (which represents a subscription on
-//! another computer).
+//! The data reader: the reading half of a subscription, a service or a [`Relay`](crate::tools::Relay).
 //!
-//! Samples are not delivered to a reader. Data writers (the sending halves of publishers and clients) set
+//! Samples are not delivered to a reader. Data writers set
 //! [marks](shoal_shm::unread). The reader then loads their heads from the shared registry, and reads their ring
 //! buffers. History and live samples are stored in the same ring, so the reader gets each sample once.
 //!

@@ -26,7 +26,7 @@ pub type Holder<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<Held>) -> Result<()
 /// child's value frees nothing.
 pub struct Held {
     context: Arc<Context>,
-    /// The *hazard word*: a word in shared memory that keeps the publisher from reusing the memory. `None` only during
+    /// The hazard that keeps the publisher from reusing the memory. `None` only during
     /// the drop.
     ticket: Option<HazardTicket>,
     view: Arc<View>,

@@ -1,4 +1,4 @@
-//! The names of an action's *parts*: its three services and two topics. Each is named `<action>/_action/<part>`.
+//! The names of an action's parts: its three services and two topics. Each is named `<action>/_action/<part>`.
 
 /// The segment of a name between the action and its part.
 pub const SEGMENT: &str = "_action";

@@ -69,8 +69,8 @@ pub trait Outgoing {
         None
     }
 
-    /// How old a [relayed](Self::relayed) message is already. It counts as sent so long ago, so that its lifespan ends in
-    /// time, and volatile subscriptions that have joined since skip it.
+    /// How old a [relayed](Self::relayed) message is already. It counts as sent so long ago, so that its lifespan ends
+    /// in time, and volatile subscriptions that have joined since skip it.
     fn age(&self) -> std::time::Duration {
         std::time::Duration::ZERO
     }
@@ -258,11 +258,11 @@ impl Related {
 /// The bits of an [origin](Relayed::origin) that count.
 const ORIGIN_MASK: u32 = (1 << 30) - 1;
 
-/// Says that a publisher only passes a message on, and from whom. A subscription takes each message of an original
+/// The origin of a message that a publisher only passes on. A subscription takes each message of an original
 /// publisher once, even if a second publisher passes it on again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Relayed {
-    /// Tells the original publishers of a topic apart. The lower 30 bits count.
+    /// Distinguishes the original publishers of a topic. The lower 30 bits count.
     pub origin: u32,
     /// The original publisher's number for the message. It grows, and wraps around.
     pub sequence: u32,

@@ -1,14 +1,5 @@
-//! Plain values, which all other layers use.
-//!
-//! - `error`: the error type of this crate
-//! - `clock`: the monotonic clock and the wall clock
-//! - `machine`: facts about this machine
-//! - `messages`: messages, their types and their message info
-//! - `action_names`: the names of an action's services and topics
-//! - `options`: what an endpoint can ask for beyond its QoS profile
-//! - `config`: the configuration file, and other settings as users write them
-//! - `plugin_label`: the label by which tools recognize a build of the plugin
-//! - `spare_capacity`: lists of peers that do not allocate when a peer appears
+//! Plain values that all other layers use: errors, clocks, messages, options and the configuration. Nothing here
+//! touches a domain. Start with `messages`, which has the interfaces of a publish and a take.
 
 pub mod action_names;
 pub(crate) mod clock;

@@ -1,4 +1,4 @@
-//! The label of the plugin. It tells for which ROS 2 distribution the plugin was built, and which version of the shared
+//! The label of the plugin. It shows for which ROS 2 distribution the plugin was built, and which version of the shared
 //! memory it uses. Tools find it in the plugin's file, without loading the plugin.
 
 use shoal_registry::layout_version;

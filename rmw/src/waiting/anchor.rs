@@ -2,7 +2,7 @@
 //!
 //! A wait needs such a reference for each item that it skips, because another thread may destroy the item's handle
 //! meanwhile. A lifecycle node of rclcpp does that with its services when it is dropped. Cloning a `Weak` would touch
-//! the idle entity. So each handle has a *place* with a `Weak`, and places are reused instead of freed.
+//! the idle entity. So each handle has a cell with a `Weak`, and cells are reused instead of freed.
 
 use std::any::Any;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,7 +28,7 @@ pub(super) fn ended_handles() -> u64 {
 
 #[derive(Default)]
 struct AnchorCell {
-    /// How many anchors have had this place before.
+    /// How many anchors have had this cell before.
     generation: u32,
     entity: Option<Weak<dyn Any + Send + Sync>>,
 }
@@ -55,11 +55,11 @@ impl AnchorRef {
 
 /// What waits need of an entity. Store it in the entity's handle.
 ///
-/// It owns a place. In a forked child, the lock of a place may be held for ever. So an anchor never waits for that
-/// lock, and gives up a place that is locked.
+/// It owns a cell. In a forked child, the lock of a cell may be held for ever. So an anchor never waits for that
+/// lock, and gives up a cell that is locked.
 pub struct Anchor {
     reference: AnchorRef,
-    /// Only a mark can make the reader ready. The value is the index of its slot. With a valid note, a wait skips the
+    /// Only a mark can make the reader ready. The value is the index of its slot. With a valid stamp, a wait skips the
     /// reader without touching it.
     pub(super) idle_stamp: IdleStamp,
 }
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reference_never_reaches_the_next_entity_of_its_place() {
+    fn a_reference_never_reaches_the_next_entity_of_its_cell() {
         let (old, new) = (Arc::new(1u8), Arc::new(2u8));
         let anchor = Anchor::new(Arc::<u8>::downgrade(&old));
         let reference = anchor.to_ref();

@@ -9,10 +9,11 @@
 //! All other entries are *active*: the wait keeps their entities alive, and asks them in each check.
 //!
 //! # When a cache holds
-//! 1. The caller names each entry by a *key*, such as the address of its handle. A position with another key than
+//! 1. The caller names each entry by a key, such as the address of its handle. A position with another key than
 //!    before is looked up again. No key changes its meaning without [`outdate_caches`](crate::outdate_caches).
-//! 2. A cache has the context's [revision](Context::cache_revision). Each check compares it after reading the cells, and
-//!    before consuming a trigger. If it has changed, all entries become active, and the next wait fills the cache again.
+//! 2. A cache has the context's [revision](Context::cache_revision). Each check compares it after reading the cells,
+//!    and before consuming a trigger. If it has changed, all entries become active, and the next wait fills the cache
+//!    again.
 //! 3. An entry is skipped only if it belongs to the waiting context, and its senders ring this thread's doorbell.
 //!
 //! A cache belongs to a thread and not to a wait set: rclpy creates a wait set for each wait, and the threads of a
@@ -40,12 +41,12 @@ use crate::entities::events::PeersSeen;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error;
 
-/// How many other lists of entries a cache keeps. A multi-threaded executor leaves out the callback groups that are busy,
-/// and a thread may spin several executors in turn.
+/// How many other lists of entries a cache keeps. A multi-threaded executor leaves out the callback groups that are
+/// busy, and a thread may spin several executors in turn.
 const EARLIER_LISTS: usize = 3;
 
-/// What a thread remembers of its last waits. It keeps no endpoint and no context alive. A wait allocates only if it has
-/// more entries than any earlier wait with this cache.
+/// What a thread remembers of its last waits. It keeps no endpoint and no context alive. A wait allocates only if it
+/// has more entries than any earlier wait with this cache.
 pub struct WaitCache {
     doorbell: DoorbellId,
     /// `None`: no entry is skipped.
@@ -114,7 +115,7 @@ impl WaitCache {
         self.revision.is_some_and(|revision| revision != context.cache_revision())
     }
 
-    /// Moves on to another revision. The caller sees to it that none of the current entries stays skipped.
+    /// Moves on to another revision. The caller ensures that none of the current entries stays skipped.
     #[cold]
     fn forget(&mut self, revision: Option<u64>) {
         self.revision = revision;
@@ -149,7 +150,8 @@ impl WaitCache {
 /// One wait. Set all entries, and then call [`wait`](Self::wait).
 ///
 /// Each method that sets entries gets their keys, and a function that looks up the entry with an index among these
-/// keys. It calls that function only for the positions that the cache does not have, and returns that function's first error.
+/// keys. It calls that function only for the positions that the cache does not have, and returns that function's first
+/// error.
 pub struct CachedWait<'a> {
     cache: &'a mut WaitCache,
     mode: InterruptMode,
@@ -443,7 +445,7 @@ fn idle_until(item: Waitable<'_>, context: &Context) -> Option<PeersSeen> {
     event.idle_until().filter(|_| Arc::ptr_eq(event.registry(), context.registry()))
 }
 
-/// Writes an item's note if later waits with this revision and context may skip the item.
+/// Writes an item's idle stamp if later waits with this revision and context may skip the item.
 #[cold]
 fn write_idle_stamp(idle_stamp: &IdleStamp, item: Option<Waitable<'_>>, revision: u64, context: &Context) {
     let Some(item) = item else { return };

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use shoal_shm::wait::interruption;
 
-/// Whether an interruption or the end of a stream ends one wait, or every wait. An *interruption* is a request to end
+/// Whether an interruption or the end of a stream ends one wait, or every wait. An interruption is a request to end
 /// the waits of this process, for example from a signal handler (`shoal_shm::wait::Interrupt`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InterruptMode {

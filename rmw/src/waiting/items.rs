@@ -9,7 +9,7 @@ use crate::domain::context::Context;
 use crate::waiting::busy_loop::Progress;
 use crate::waiting::waitable::{Item, Waitable};
 
-/// The items of a wait. A wait asks the *active* items, and the list watches the *skipped* ones.
+/// The items of a wait. A wait asks the active items, and the list watches the skipped ones.
 ///
 /// A skipped item belongs to the waiting context, and its senders wake this thread. So activating it needs no new
 /// preparation for a sleep.

@@ -1,5 +1,5 @@
 //! A wait during a lock-step run, in which one thread of the domain works at a time. The wait goes through the
-//! context's *gate*, which holds the thread until its turn, and reports only what the gate allows.
+//! context's gate, which holds the thread until its turn, and reports only what the gate allows.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -30,8 +30,8 @@ pub(super) fn announce(items: &[impl Item], doorbell: DoorbellId) {
     }
 }
 
-/// Waits until an item may be reported, or until the `limit`: the caller's timeout, and when that ends. `None`: the run is over, or the wait was
-/// interrupted or shut down; the caller goes on as usual.
+/// Waits until an item may be reported, or until the `limit`: the caller's timeout, and when that ends. `None`: the run
+/// is over, or the wait was interrupted or shut down; the caller goes on as usual.
 #[cold]
 pub(super) fn wait(
     gate: &Gate,

@@ -1,4 +1,7 @@
 //! Waiting and callbacks: how a user's thread learns that there is something to do.
+//!
+//! Start with `wait`, which has the loop of every wait. `cache` lets an executor's wait skip idle entities, and
+//! `notify` calls callbacks.
 
 pub(crate) mod active;
 pub(crate) mod anchor;

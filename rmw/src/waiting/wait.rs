@@ -172,8 +172,8 @@ impl TimeLimit {
     }
 }
 
-/// Reports an interruption, or the items that are ready. During a lock-step run (in which one thread of the domain
-/// works at a time), this first waits for the thread's turn.
+/// Reports an interruption, or the items that are ready. During a lock-step run, this first waits for the thread's
+/// turn.
 #[inline(always)]
 fn check(mode: InterruptMode, context: &Context, items: &mut impl Items, limit: &mut TimeLimit) -> Option<Outcome> {
     context.registry().file_check().check_alert();

@@ -1,8 +1,8 @@
 //! Back-pressure: how a data writer waits for readers that are behind.
 //!
-//! The data writer asks the readers for a wake-up, announces that it will sleep (*parks*), and checks their
+//! The data writer asks the readers for a wake-up, parks, and checks their
 //! acknowledgements. It also checks periodically for readers that were killed, because those never acknowledge
-//! anything. A sample is *in flight* until the readers have acknowledged it.
+//! anything. A sample is in flight until the readers have acknowledged it.
 
 use std::time::{Duration, Instant};
 

@@ -1,13 +1,10 @@
-//! How much shared memory a data writer (the sending half of a publisher or client) uses. [`KeptSamples`] decides
+//! How much shared memory a data writer uses. [`KeptSamples`] decides
 //! which samples it may drop for that.
 //!
 //! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
 //! waits for reliable KEEP_ALL readers at that share. Its history and its [promises](Rank::Promised) may exceed the
 //! share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). The data writer queries
 //! the free space (`statfs`) only when it needs more memory than before, or when memory is short.
-//!
-//! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
-//! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
 
 use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
@@ -35,7 +32,7 @@ pub(crate) struct Budget {
     quota: Quota,
     /// How many bytes the data writer owned when it last checked whether it has to report a shortage.
     reported: u64,
-    /// The data writer has asked its readers to copy samples instead of *holding* them (keeping them zero-copy).
+    /// The data writer has asked its readers to copy samples instead of holding them zero-copy.
     asks_for_copies: bool,
     /// The largest depth of any reader when spare memory was last freed. A smaller depth needs less spare memory.
     deepest: u32,
@@ -49,7 +46,7 @@ impl Budget {
         self.quota.share()
     }
 
-    /// Whether a data writer with this cache has to [settle](RingMemory::trim) after a send.
+    /// Whether a data writer with this cache has to [trim](RingMemory::trim) after a send.
     #[inline]
     pub(crate) fn is_exceeded_by(&self, cache: &Cache) -> bool {
         cache.bytes() > self.share().min(KEEP)

@@ -1,5 +1,5 @@
 //! The data writer: the writing half of a publisher or a client. It writes samples into its ring buffer, and notifies
-//! the matched readers. A large sample is stored outside the ring, in a *chunk*.
+//! the matched readers. A large sample is stored outside the ring, in a chunk.
 
 mod extensions;
 pub(crate) mod flow;
@@ -60,7 +60,8 @@ struct WriterState {
     rules: ModeRules,
     /// The newest samples of each key, if the type has keys.
     keys: Option<Box<KeyTable>>,
-    /// What the rule for keeping samples needs to know, but for the backlog. A work queue's count of items is outdated.
+    /// What the rule for keeping samples needs to know, except for the backlog. A work queue's count of items is
+    /// outdated.
     facts: WriterFacts,
     /// The user keeps the history within a quota, so waiting for readers frees the samples beyond it.
     is_history_limited: bool,
@@ -74,7 +75,7 @@ struct WriterState {
     acknowledged: u64,
 }
 
-/// What the last [refresh](DataWriter::refresh) has decided, beside what each reader wants.
+/// What the last [refresh](DataWriter::refresh) has decided, besides what each reader wants.
 #[derive(Default)]
 struct Decisions {
     /// The generation of the topic's readers for which they hold. `None`: they hold for one sample only.
@@ -380,8 +381,8 @@ impl DataWriter {
         }
     }
 
-    /// Decides which samples stay, before a sample of `size` bytes is sent. If that depends on the sample, or on how far
-    /// a reader has read, the decisions hold for this sample only.
+    /// Decides which samples stay, before a sample of `size` bytes is sent. If that depends on the sample, or on how
+    /// far a reader has read, the decisions hold for this sample only.
     fn decide(&self, state: &mut WriterState, size: usize) {
         let mut facts = state.facts;
         let WriterState { decided, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
@@ -452,8 +453,9 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Lets `count` record messages that were lost on the way to this data writer, and marks the readers so that they read the count. If the
-    /// process dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
+    /// Lets `count` record messages that were lost on the way to this data writer, and marks the readers so that they
+    /// read the count. If the process dies in between, its reaper may leave them unmarked, and they do not learn of
+    /// these messages.
     pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(Record<'_>)) -> Result<()> {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());

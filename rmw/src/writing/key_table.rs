@@ -2,7 +2,7 @@
 //!
 //! A sample is copied into the table after it is published, so a failure here never undoes a publish. The table stays
 //! within the publisher's [share](shares::share) of shared memory and within [`MAX_KEYS`]. Beyond that the oldest
-//! samples are dropped, and the [`Drops`] tell readers of it.
+//! samples are dropped, and the [`Drops`] show that to readers.
 //!
 //! An entry keeps its ring when it passes to another key. So a publisher in a steady state takes no more shared memory,
 //! and the numbers in an entry's ring never repeat.

@@ -1,4 +1,7 @@
-//! Writing: rings, the matched readers, how far those have read, and waiting for slow readers.
+//! The sending side: how a sample gets into a ring, which samples stay there, and how readers are woken or waited for.
+//!
+//! Start with `send` in `data_writer`. It uses `readers` for the matched readers, `window` and `budget` for memory, and
+//! `sample` to serialize and commit. A service sends through `responses` instead.
 
 pub(crate) mod attached;
 pub(crate) mod back_pressure;

@@ -1,4 +1,5 @@
-//! The byte budget of a queue in shared memory: a ring, the responses to one client, or a table of keys.
+//! The quota of a queue in shared memory: its cached [share](shares) of the file system. A queue is a ring, the
+//! responses to one client, or a table of keys.
 
 use shoal_registry::{Rank, SlotId};
 use shoal_shm::segment::Space;
@@ -42,7 +43,7 @@ pub(crate) struct Quota {
     granted: u64,
     /// When the queue last asked, in ns of CLOCK_MONOTONIC, if it got less than it needed.
     denied_at: Option<u64>,
-    /// What was [at stake](Growth::at_risk) then, and so what was freed before the answer.
+    /// What was [at risk](Growth::at_risk) then, and so what was freed before the answer.
     at_risk: Option<Rank>,
     /// How many shortages the domain had reported then.
     shortages: u64,
@@ -90,8 +91,8 @@ impl Quota {
         context.registry().shortage().count() != self.shortages
     }
 
-    /// Whether the queue has just learned that it may not use so many bytes. An answer for which less was freed is
-    /// no reason to drop a sample of a higher rank.
+    /// Whether the queue has just learned that it may not use so many bytes. A denial does not count if a sample of a
+    /// higher rank is at risk now, because more memory of others may be freed for that sample.
     pub(crate) fn was_denied(&self, needed: u64, at_risk: Option<Rank>) -> bool {
         let is_recent = |time| mono_ns().saturating_sub(time) < RECHECK_PERIOD_NS;
         needed > self.share && self.at_risk >= at_risk && self.denied_at.is_some_and(is_recent)
@@ -123,7 +124,8 @@ impl Quota {
                     let with_more = |space: Space| Space { free: space.free.saturating_add(more), ..space };
                     context.registry().dir().space().is_none_or(|space| needed <= rule(with_more(space), owned))
                 };
-                // Small samples have less than the ordinary share. History gives way only once they lack that too.
+                // Small samples have less than the ordinary share. The history of others is evicted only if the
+                // ordinary share is too small as well.
                 let has_ordinary_share = space.is_some_and(|space| needed <= shares::share(space, owned));
                 evictable.shorten_queues(needed, if has_ordinary_share { Rank::Expendable } else { rank }, &fits_with);
                 space = self.measure(context, growth);

@@ -123,7 +123,7 @@ pub(crate) struct Readers {
     generation: Option<u64>,
     list: Vec<MatchedReader>,
     deepest: u32,
-    /// Readers for which the publisher has waited in vain, and which have not caught up since.
+    /// Readers for which the publisher has waited until its time-out, and which have not caught up since.
     given_up: Vec<SlotId>,
     /// What every reliable KEEP_ALL reader had read when the data writer last checked their acknowledgements.
     known_acknowledged: u64,
@@ -258,7 +258,8 @@ impl Readers {
         self.review_expected();
     }
 
-    /// Keeps the first samples until the followers that run now have subscribed. The data writer is in the graph already.
+    /// Keeps the first samples until the followers that run now have subscribed. The data writer is in the graph
+    /// already.
     pub(crate) fn expect_followers(&mut self, registry: &Registry, info: &WriterInfo, topic: &str) {
         for context in registry.followers().announce(info.slot, topic) {
             self.expected.add(Identity::Follower(context), Claim::FIRST_SAMPLES);
@@ -430,7 +431,7 @@ impl Readers {
         self.list.iter().any(|reader| has_property(registry.slot_words().cell(reader.cell).qos()))
     }
 
-    /// Notes how many samples the readers with a filter have not filtered, including the next one of `size` bytes.
+    /// Records how many samples the readers with a filter have not filtered, including the next one of `size` bytes.
     pub(crate) fn count_unfiltered(
         &mut self,
         context: &Context,

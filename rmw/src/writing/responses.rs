@@ -65,7 +65,7 @@ impl Responses {
         }
     }
 
-    /// Notes the registry slot of a client whose request was taken, and forgets clients that are gone.
+    /// Records the registry slot of a client whose request was taken, and forgets clients that are gone.
     pub(crate) fn remember(&mut self, context: &Context, client: Gid, slot: SlotId) {
         let client = ClientKey::from_ne_bytes(client.0);
         if self.clients.contains_key(&client) {

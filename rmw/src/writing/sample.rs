@@ -1,5 +1,4 @@
-//! One sample on its way into a ring buffer: it is serialized into reserved memory, and then *committed* (made visible
-//! to readers).
+//! One sample on its way into a ring buffer: it is serialized into reserved memory, and then committed.
 
 use std::io;
 
@@ -134,8 +133,8 @@ enum Stamped<'a> {
 /// nothing has no buffer.
 pub(crate) type Scratch = Vec<u8>;
 
-/// Makes room for the next messages of about `size` bytes, if they are short enough for any slot. Copying such a message
-/// from the buffer costs less than measuring it first.
+/// Makes room for the next messages of about `size` bytes, if they are short enough for any slot. Copying such a
+/// message from the buffer costs less than measuring it first.
 #[inline]
 pub(crate) fn grow_for(scratch: &mut Scratch, size: usize, slot_size: usize) {
     if size > slot_size {

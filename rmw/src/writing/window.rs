@@ -8,7 +8,7 @@ use shoal_shm::sync::AtomicU64;
 use crate::writing::budget::RingMemory;
 use crate::writing::readers::Readers;
 
-/// What the last refresh has decided about the windows of the next sends, beside what each reader wants.
+/// What the last refresh has decided about the windows of the next sends, besides what each reader wants.
 #[derive(Default)]
 pub(super) struct WindowRules {
     /// How many samples stay when all readers have read everything, including the next sample.

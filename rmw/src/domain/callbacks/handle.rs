@@ -1,4 +1,4 @@
-//! A callback that a user sets on an entity.
+//! The handle through which an entity sets and clears one callback of the user.
 
 use std::sync::Arc;
 

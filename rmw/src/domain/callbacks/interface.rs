@@ -36,8 +36,8 @@ pub(crate) struct ArrivalCount {
 #[derive(Default)]
 pub(crate) struct ArrivalTotal {
     total: AtomicU64,
-    /// How many takes have failed whose reports were not repeated yet. An events executor takes once for each report, so
-    /// it would stay behind by that many if the samples are still unread.
+    /// How many takes have failed whose reports were not repeated yet. An events executor takes once for each report,
+    /// so it would stay behind by that many if the samples are still unread.
     pending_repeats: AtomicU64,
     /// When the next repetition is due, in ns of CLOCK_MONOTONIC.
     repeat_at: AtomicU64,
@@ -57,8 +57,8 @@ impl ArrivalTotal {
         self.total.store(self.get().saturating_add(count), Ordering::Relaxed);
     }
 
-    /// Has one more arrival reported later. `progress` is a number that successful takes change. The caller
-    /// holds the reader's lock.
+    /// Makes the callback report one more arrival later. `progress` is a number that successful takes change. The
+    /// caller holds the reader's lock.
     #[cold]
     pub(crate) fn record_failed_take(&self, registry: &Registry, progress: u64) {
         self.failed_at.store(progress, Ordering::Relaxed);
@@ -88,8 +88,8 @@ impl ArrivalTotal {
     }
 
     /// The total, if the reader in this slot has no marks. The total is stored and loaded in the same order as a reason
-    /// to poll, so the argument and the model of [`unread::is_idle`] cover it. Such a reader has nothing to take, so its
-    /// repetitions can wait for its next sample.
+    /// to poll, so the argument and the model of [`unread::is_idle`] cover it. Such a reader has nothing to take, so
+    /// its repetitions can wait for its next sample.
     pub(crate) fn if_drained(&self, registry: &Registry, reader: SlotId) -> Option<u64> {
         let cell = registry.graph().hot(reader.index)?;
         unread::is_idle(cell.pending(), cell.draining(), []).then(|| self.get())

@@ -20,7 +20,7 @@ thread_local! {
 /// Whether any thread has ever added to its list. In a library, reading a thread-local value takes a function call.
 static IS_USED: AtomicBool = AtomicBool::new(false);
 
-/// Notes that this thread has sent something to an endpoint of its own context that has a callback. Returns false if
+/// Records that this thread has sent something to an endpoint of its own context that has a callback. Returns false if
 /// the thread is exiting and so cannot make the call.
 #[inline(never)]
 fn record_sent(to: SlotId) -> bool {

@@ -1,9 +1,5 @@
-//! What the processes of a domain share for features beyond plain topics and services.
-//!
-//! - `journal_notice`: the file that tells subscriptions where a publisher's journal is
-//! - `work_queue`: the files with the tables of work queues
-//! - `keys`: what the processes agree on about topics with keys
-//! - `counters`: counters that the whole domain shares
+//! The files and tables that the processes of a domain share for journals, keys and work queues. Each module has the
+//! format on which the writing side and the reading side of one extension agree.
 
 pub(crate) mod journal_notice;
 pub(crate) mod keys;

@@ -1,4 +1,4 @@
-//! The files that hold the tables of work queues. A work queue gives each message (*item*) of a publisher to one
+//! The files that hold the tables of work queues. A work queue gives each message (item) of a publisher to one
 //! consumer, and its table records which items are claimed or acknowledged. `shoal_shm::work_cell` describes the format
 //! of the tables.
 

@@ -1,5 +1,5 @@
 //! The gate of a context: where its threads wait during a lock-step run until the schedule chooses them. Such a run
-//! lets one thread of the domain work at a time. The player gives each context *turns*, in which the context may handle
+//! lets one thread of the domain work at a time. The player gives each context turns, in which the context may handle
 //! messages.
 
 use std::time::{Duration, Instant};
@@ -150,7 +150,7 @@ impl Gate {
             let may_poll = slow_wait.is_none() && !has_open_turn(registry);
             match parked.take() {
                 None if may_poll && slow_wait.insert(SlowWait::for_turn()).poll(None, || has_open_turn(registry)) => {}
-                // The thread announces that it will sleep (*parks*), and then calls `ask` once more. So any change
+                // The thread parks, and then calls `ask` once more. So any change
                 // after that call wakes the thread.
                 None => parked = Some(registry.park_at(waiter.doorbell())),
                 Some(parked) => drop(parked.sleep(Some(Deadline::after(left.min(longest))))),

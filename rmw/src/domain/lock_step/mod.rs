@@ -2,8 +2,8 @@
 //! time, in an order that depends only on names.
 //!
 //! The order has two levels.
-//! 1. The player (in `tools/client`) gives *turns* to contexts that have unread messages, in the order of their
-//!    node names. A *step* is over when no context has any. [`shoal_shm::turn`] has this protocol.
+//! 1. The player (in `tools/client`) gives turns to contexts that have unread messages, in the order of their
+//!    node names. A step is over when no context has any. [`shoal_shm::turn`] has this protocol.
 //! 2. Within its turn, a context ([`gate`]) lets one waiting thread go at a time, with one message source. It finishes
 //!    the turn when no thread works and no waiting thread has anything to do.
 //!
@@ -28,9 +28,7 @@
 //! those, and does not try to. Each context reports what it notices as *concerns*, and the player adds what it sees in
 //! the registry. Nothing of this changes the order of a run; it only becomes a warning that names the node.
 //!
-//! Files of a context, lowest first: `process` (what the kernel reports of its threads), `view` (what it needs of the
-//! registry), `countdown` (finds wall timers), `thread`, `schedule` (which thread runs next), `gate` (where threads wait
-//! for that).
+//! Start with `gate`, where threads wait, and then read `schedule`, which chooses the next thread.
 
 pub(crate) mod countdown;
 pub(crate) mod gate;

@@ -1,9 +1,9 @@
-//! The data writers (the sending halves of publishers and clients) of a context that were destroyed while readers still
+//! The data writers of a context that were destroyed while readers still
 //! needed their memory.
 //!
 //! Freeing megabytes takes milliseconds, so no publish, take or wait of another entity does it. The memory is freed
-//! when an entity is created or destroyed (see [`MANY_WRITERS`]), at a graph query, and when a publisher finds no room. While
-//! much memory is waiting to be freed, a background thread of ordinary priority also checks a few times a second.
+//! when an entity is created or destroyed (see [`MANY_WRITERS`]), at a graph query, and when a publisher finds no room.
+//! While much memory is waiting to be freed, a background thread of ordinary priority also checks a few times a second.
 
 use std::cmp::Reverse;
 use std::sync::{Arc, OnceLock};
@@ -149,7 +149,8 @@ impl ClosedWriters {
     }
 
     fn free(&self, closed: &mut Vec<Closed>, unread: Unread) {
-        let (registry, mut has_freed) = (&*self.registry, false);
+        let registry = &*self.registry;
+        let mut has_freed = false;
         if unread == Unread::Evict {
             closed.sort_by_key(|closed| Reverse(closed.memory.cache.bytes()));
         }

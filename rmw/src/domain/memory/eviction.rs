@@ -36,21 +36,21 @@ struct Queue {
 }
 
 impl Queue {
-    /// The rank by which the oldest sample gives way.
+    /// The rank at which the oldest sample is evicted.
     fn rank(&self, now: u64) -> Option<Rank> {
         let (rank, oldest) = self.samples.front()?;
         let is_fresh = *rank == Rank::Expendable && now.saturating_sub(oldest.offer.used_at) < FRESH_SAMPLE_NS;
         Some(if is_fresh { Rank::Queued } else { *rank })
     }
 
-    /// How many bytes give way, so that another queue can keep a sample of the rank `other`.
+    /// How many bytes may be evicted, so that another queue can keep a sample of the rank `other`.
     fn bytes_evictable_for(&self, other: Rank, idle_since: u64) -> u64 {
         let samples =
             self.samples.iter().enumerate().take_while(|(index, _)| self.is_evictable_for(*index, other, idle_since));
         samples.fold(0, |sum, (_, (_, candidate))| sum.saturating_add(candidate.offer.len))
     }
 
-    /// Whether the sample at `index` is one of those, once the older samples are gone.
+    /// Whether the sample at `index` may be evicted for a sample of the rank `other`, once the older samples are gone.
     fn is_evictable_for(&self, index: usize, other: Rank, idle_since: u64) -> bool {
         let Some((rank, sample)) = self.samples.get(index) else { return false };
         let is_idle = sample.offer.used_at <= idle_since;
@@ -67,9 +67,10 @@ impl Queue {
 /// The blocks that could be evicted at one moment.
 pub(crate) struct Evictable<'a> {
     registry: &'a Registry,
-    /// A block is *idle* if it was last used at this time or before, in ns of CLOCK_MONOTONIC.
+    /// A block is idle if it was last used at this time or before, in ns of CLOCK_MONOTONIC.
     idle_since: u64,
-    /// The blocks without a wanted sample that are idle, or whose publisher has no subscription. Least recently used first.
+    /// The blocks without a wanted sample that are idle, or whose publisher has no subscription. Least recently used
+    /// first.
     unneeded: Vec<Candidate>,
     unread: HashMap<Route, Queue>,
     /// The bytes of the blocks that readers hold or that other processes are evicting, which may be free soon.
@@ -113,8 +114,8 @@ impl<'a> Evictable<'a> {
     fn add(&mut self, candidate: Candidate, has_no_readers: bool, ranker: &mut SampleRanker<'_>) {
         let EvictableBlock { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
-        // A dead evictor has made the decision already.
-        let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| ranker.of(&sample, used_at, len));
+        // If an evictor has begun with the block, it has already decided that the sample may go.
+        let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| ranker.rank_of(&sample, used_at, len));
         if rank == Some(Rank::Promised) {
             // Small samples and the copies in a key table count as pinned, because only their owner can drop them.
             if len >= LARGE && sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
@@ -183,7 +184,7 @@ impl<'a> Evictable<'a> {
         }
     }
 
-    /// Evicts the samples that give way to one of this rank, until that one `fits_with` no more free bytes. Leaves each
+    /// Evicts samples for the sake of a sample of this rank, until `fits_with(0)` reports that it fits. Leaves each
     /// queue `length` bytes. A publisher that sends shortens its queue itself when memory gets short, but an idle one
     /// cannot.
     pub(crate) fn shorten_queues(mut self, length: u64, mut rank: Rank, fits_with: &dyn Fn(u64) -> bool) {

@@ -1,13 +1,8 @@
 //! The shared memory of a domain as one context sees it: mapping other contexts' memory, sharing the file system, and
 //! making room when it is full.
 //!
-//! - `shares`: how many bytes a publisher may use
-//! - `peer_mappings`: read-only mappings of other contexts' segments
-//! - `closed_writers`: the memory of destroyed data writers that readers still need
-//! - `sample_ranks`: who still wants a sample
-//! - `eviction`: choosing the blocks to take from other contexts
-//! - `pinned`: measuring the memory that cannot be evicted
-//! - `reclaim`: making room in a full file system, at the least cost to readers
+//! Readers need only `peer_mappings`. For the limits of a publisher, start with `shares`. For a full file system, start
+//! with `reclaim`, which uses `eviction` to choose the blocks that other contexts lose.
 
 pub(crate) mod closed_writers;
 mod eviction;

@@ -211,8 +211,8 @@ impl PeerMemory<'_> {
         self.is_missing.get()
     }
 
-    /// Call this after a read found a sample. Returns an error if the file was truncated during the read, which has then
-    /// found zeros. The sample stays unread, and the next read finds it gone.
+    /// Call this after a read found a sample. Returns an error if the file was truncated during the read, which has
+    /// then found zeros. The sample stays unread, and the next read finds it gone.
     #[inline(always)]
     pub(crate) fn check_not_truncated(&self) -> Result<()> {
         if has_lost_pages() {
@@ -221,7 +221,8 @@ impl PeerMemory<'_> {
         Ok(())
     }
 
-    /// Another thread may have touched a page of the mapping that was given back. Only the file's length tells.
+    /// Another thread may have touched a page of the mapping that was given back. Only the file's length shows whether
+    /// the body was lost.
     #[cold]
     fn check_last_body(&self) -> Result<()> {
         let Some((segment, end)) = self.last_body.get() else { return Ok(()) };

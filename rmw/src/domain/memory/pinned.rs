@@ -1,4 +1,4 @@
-//! Measures the *pinned* memory of a domain, which no other process can evict, and limits the queues that add to it.
+//! Measures the pinned memory of a domain, which no other process can evict, and limits the queues that add to it.
 //!
 //! The measure comes from the sizes of the domain's files and from the offers. So it includes stopped processes and
 //! older releases, and there is no shared count that a killed process could leave wrong.

@@ -43,12 +43,12 @@ fn reaper_timeout() -> Duration {
 /// the waits there refresh their caches.
 const OTHER_DOMAINS_PERIOD_NS: u64 = 10_000_000_000;
 
-/// What a context remembers between its searches.
+/// What a context remembers between two [`Reclaimer`]s.
 #[derive(Default)]
 pub(crate) struct ReclaimState {
-    /// When it may next visit the other domains, in ns of CLOCK_MONOTONIC.
+    /// When the context may next visit the other domains, in ns of CLOCK_MONOTONIC.
     next_visit: AtomicU64,
-    /// It has waited in vain for a reaper, which may be stopped, and has found the domain with a reaper ever since.
+    /// A wait for a reaper has timed out, and the domain has had a reaper ever since. That reaper may be stopped.
     is_reaper_stuck: AtomicBool,
 }
 
@@ -62,7 +62,7 @@ fn is_due(next: &AtomicU64, period: u64) -> bool {
     is_due
 }
 
-/// The search of one call for shared memory.
+/// Frees shared memory for one call that needs it.
 pub(crate) struct Reclaimer<'a> {
     registry: &'a Registry,
     peers: &'a Peers,

@@ -1,4 +1,10 @@
-//! Who still wants a sample of any endpoint in the domain. A process asks this before it evicts the sample.
+//! The [`Rank`] of a sample of any data writer in the domain: how firmly the sample has to be kept. A process computes
+//! the rank before it evicts the sample.
+//!
+//! The evictor cannot ask the data writer, which may be stopped. So it applies the data writer's own rule
+//! ([`retention`]) to what the registry shows of the data writer and of its readers. It does that once for each
+//! [`Route`]: a sender with the addressee of its samples, which is all matched readers, one client, or the sender's own
+//! key table.
 
 use std::collections::HashMap;
 
@@ -16,11 +22,11 @@ use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key, wants_unread};
 use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
 
-/// What the readers of one route want.
+/// Which samples of one route are still needed.
 #[derive(Clone, Copy)]
-struct Wanted {
-    /// How many samples are kept, counted backwards from sample `head`. No count has to grow later: history only moves
-    /// on, and a subscription that joins starts at the history or at the head.
+struct RouteNeeds {
+    /// How many samples are kept at each rank, counted backwards from sample `head`. An older sample never becomes
+    /// needed again: the history only moves forward, and a new subscription starts at the history or at the head.
     kept: Retention,
     head: u64,
     /// The age in ns from which no reader gets a sample.
@@ -31,101 +37,112 @@ struct Wanted {
     has_ended: bool,
 }
 
-impl Wanted {
-    /// All samples at this rank, or none.
+impl RouteNeeds {
+    /// All samples have this rank. With `None`, no sample is needed.
     fn all(rank: Option<Rank>) -> Self {
         let kept = rank.map(|rank| Retention::default().with(rank, u64::MAX)).unwrap_or_default();
         Self { kept, head: 0, lifespan: u64::MAX, awaits_follower: false, has_readers: true, has_ended: false }
     }
 }
 
-/// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
-/// then.
+/// Computes the ranks of samples. Read the offers of the samples before creating this value: a data writer marks its
+/// readers before it offers a sample, so a reader without a mark has then read that sample.
 pub(super) struct SampleRanker<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
     /// The size of the file system.
     total_bytes: u64,
-    known: HashMap<Route, Wanted>,
+    by_route: HashMap<Route, RouteNeeds>,
 }
 
 impl<'a> SampleRanker<'a> {
     pub(super) fn new(registry: &'a Registry, peers: &'a Peers) -> Self {
         let total_bytes = registry.dir().space().map_or(u64::MAX, |space| space.total);
-        Self { registry, peers, total_bytes, known: HashMap::new() }
+        Self { registry, peers, total_bytes, by_route: HashMap::new() }
     }
 
-    /// The rank of a sample. `None`: no reader would get it. `len` is the size of the sample's block. The first block
-    /// of a route stands for all its blocks.
-    pub(super) fn of(&mut self, sample: &Sample, sent_at: u64, len: u64) -> Option<Rank> {
-        let wanted = self.wanted(sample.route, len);
+    /// The rank of a sample. `None`: no reader would get it. `block_len` is the size of the sample's block. The size
+    /// from the first call for a route is used for all samples of that route.
+    pub(super) fn rank_of(&mut self, sample: &Sample, sent_at: u64, block_len: u64) -> Option<Rank> {
+        let needs = self.needs(sample.route, block_len);
         let age = mono_ns().saturating_sub(sent_at);
-        if age >= wanted.lifespan {
+        if age >= needs.lifespan {
             return None;
         }
-        let of_follower = (wanted.awaits_follower && age < FOLLOWER_TIMEOUT).then_some(Rank::Expendable);
-        wanted.kept.rank_of(wanted.head.saturating_sub(sample.sequence)).or(of_follower)
+        let rank = needs.kept.rank_of(needs.head.saturating_sub(sample.sequence));
+        if rank.is_none() && needs.awaits_follower && age < FOLLOWER_TIMEOUT {
+            return Some(Rank::Expendable);
+        }
+        rank
     }
 
-    /// Whether the sender of a route has ended. `len` is the size of one of its blocks.
-    pub(super) fn has_ended(&mut self, route: Route, len: u64) -> bool {
-        self.wanted(route, len).has_ended
+    /// Whether the sender of a route has ended. `block_len` is the size of one of its blocks.
+    pub(super) fn has_ended(&mut self, route: Route, block_len: u64) -> bool {
+        self.needs(route, block_len).has_ended
     }
 
-    /// Whether a route has no reader at all. `len` is the size of one of its blocks.
-    pub(super) fn has_no_reader(&mut self, route: Route, len: u64) -> bool {
-        !self.wanted(route, len).has_readers
+    /// Whether a route has no reader at all. `block_len` is the size of one of its blocks.
+    pub(super) fn has_no_reader(&mut self, route: Route, block_len: u64) -> bool {
+        !self.needs(route, block_len).has_readers
     }
 
-    fn wanted(&mut self, route: Route, len: u64) -> Wanted {
-        let wanted = self.known.get(&route).copied().unwrap_or_else(|| self.find(route, len));
-        self.known.insert(route, wanted);
-        wanted
+    fn needs(&mut self, route: Route, block_len: u64) -> RouteNeeds {
+        let needs = self.by_route.get(&route).copied().unwrap_or_else(|| self.compute_needs(route, block_len));
+        self.by_route.insert(route, needs);
+        needs
     }
 
-    fn find(&self, route: Route, len: u64) -> Wanted {
+    fn compute_needs(&self, route: Route, block_len: u64) -> RouteNeeds {
         let Some(sender) =
             SlotId::of_word(route.sender).filter(|slot| self.registry.graph().slot_state(*slot).is_some())
         else {
-            return Wanted::all(None);
+            return RouteNeeds::all(None);
         };
         match SlotId::of_word(route.addressee) {
-            Some(addressee) if addressee == sender => self.by_key_table(sender, len),
-            Some(client) => self.by_client(sender, client),
-            // A sender that cannot be read keeps everything.
-            None => self.by_all_readers(sender, len).unwrap_or(Wanted::all(Some(Rank::Promised))),
+            Some(addressee) if addressee == sender => self.needs_of_key_table(sender, block_len),
+            Some(client) => self.needs_of_client(sender, client),
+            // If the registry cannot show what the readers need, keep all samples.
+            None => self.needs_of_readers(sender, block_len).unwrap_or(RouteNeeds::all(Some(Rank::Promised))),
         }
     }
 
-    /// A reader would take an evicted copy in a key table for a replaced one, and count no loss. So all copies stay
-    /// while the publisher has a history or a reader has unread samples, until their lifespan ends.
-    fn by_key_table(&self, publisher: SlotId, len: u64) -> Wanted {
-        let Some(ring) = self.by_all_readers(publisher, len) else { return Wanted::all(Some(Rank::Promised)) };
+    /// A reader cannot distinguish an evicted copy in a key table from a replaced copy, so it would count no loss. So
+    /// all copies stay while the publisher has a history or a reader has unread samples, until their lifespan ends.
+    fn needs_of_key_table(&self, publisher: SlotId, block_len: u64) -> RouteNeeds {
+        let Some(ring) = self.needs_of_readers(publisher, block_len) else {
+            return RouteNeeds::all(Some(Rank::Promised));
+        };
         let is_needed = ring.kept.wanted() > 0;
-        Wanted { lifespan: ring.lifespan, ..Wanted::all(is_needed.then_some(Rank::Promised)) }
+        RouteNeeds { lifespan: ring.lifespan, ..RouteNeeds::all(is_needed.then_some(Rank::Promised)) }
     }
 
-    fn by_client(&self, service: SlotId, client: SlotId) -> Wanted {
+    /// The responses of a service are needed until their client has read them.
+    fn needs_of_client(&self, service: SlotId, client: SlotId) -> RouteNeeds {
         let graph = self.registry.graph();
         let is_behind =
             graph.hot(client.index).is_some_and(|cell| wants_unread(self.registry, cell, class_bit(service)));
         let is_unread = is_behind && graph.slot_state(client).is_some();
-        Wanted::all(is_unread.then_some(Rank::Queued))
+        RouteNeeds::all(is_unread.then_some(Rank::Queued))
     }
 
-    fn by_all_readers(&self, sender: SlotId, len: u64) -> Option<Wanted> {
-        let (detail, cell) = (self.registry.graph().detail(sender)?, self.registry.graph().hot(sender.index)?);
-        let readers = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
+    /// Combines the needs of the sender's history and of each matched reader. `None`: the sender cannot be read.
+    fn needs_of_readers(&self, sender: SlotId, block_len: u64) -> Option<RouteNeeds> {
+        let graph = self.registry.graph();
+        let detail = graph.detail(sender)?;
+        let cell = graph.hot(sender.index)?;
+        let reader_kind = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
         let head = ring::newest(cell.head());
-        let writer = self.facts_of(&detail, cell, head)?;
+        let writer = self.writer_facts(&detail, cell, head)?;
         let mut kept = retention(&writer, &ReaderFacts::default());
-        // As for the writer after a commit: a reader that this search does not find starts after the offered samples.
+        // A data writer makes the same call after a commit. It ensures that a reader which the search below misses
+        // starts after the offered samples.
         let topic = TopicHash::of(&detail.name);
-        self.registry.graph().readers_after_commit(topic);
-        let (mut has_remote, mut is_remote_behind) = (false, false);
+        graph.readers_after_commit(topic);
+        let mut has_remote = false;
+        let mut is_remote_behind = false;
         let mut has_readers = false;
-        self.registry.graph().for_each_matching(readers, topic, cell.match_key(), &mut |reader| {
-            if self.registry.graph().has_shut_down(reader.hot) {
+        graph.for_each_matching(reader_kind, topic, cell.match_key(), &mut |reader| {
+            if graph.has_shut_down(reader.hot) {
                 return;
             }
             has_readers = true;
@@ -137,20 +154,22 @@ impl<'a> SampleRanker<'a> {
                 return;
             }
             is_remote_behind |= is_remote;
-            let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
+            let unread = self.last_released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
             let facts = ReaderFacts::of(requested, unread);
-            // What a filter has yet to see is expendable beyond the depth.
+            // Samples that a filter has not seen yet are kept beyond the reader's depth, but only as expendable
+            // samples.
             kept = kept.with(Rank::Expendable, unread.min(facts.depth.into()));
             let depth = matching::kept(requested.history(), requested.depth());
-            kept = kept.and(retention(&writer, &facts.in_shortage(depth, len, self.total_bytes)));
+            kept = kept.and(retention(&writer, &facts.in_shortage(depth, block_len, self.total_bytes)));
         });
-        // A remote reader whose process has ended is expected back, unless the publisher has ended too.
+        // Keep the backlog for a remote reader that is behind. Also keep it if the bridge's process has ended, because
+        // the bridge is expected to restart, unless the publisher has ended too.
         if is_remote_behind || (cell.qos().has_backlog() && !has_remote && !writer.has_ended) {
             kept = kept.with(Rank::Expendable, u64::MAX);
         }
-        let has_lifespan = readers == Kind::Subscription && cell.qos().has_lifespan();
+        let has_lifespan = reader_kind == Kind::Subscription && cell.qos().has_lifespan();
         let lifespan = u64::try_from(detail.qos.lifespan).ok().filter(|_| has_lifespan).unwrap_or(u64::MAX);
-        Some(Wanted {
+        Some(RouteNeeds {
             kept,
             head,
             lifespan,
@@ -161,7 +180,7 @@ impl<'a> SampleRanker<'a> {
     }
 
     /// `None`: the table of the sender's work queue cannot be read.
-    fn facts_of(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
+    fn writer_facts(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
         let kind = match work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
             Some(items) => SampleKind::Items(head.saturating_sub(items.done_up_to(0, head))),
             None if sender.kind == Kind::Client => SampleKind::Calls,
@@ -186,7 +205,7 @@ impl<'a> SampleRanker<'a> {
     }
 
     /// The last sample that a reader no longer needs, if it reports that.
-    fn released(&self, publisher: SlotId, reader: &Found<'_>) -> Option<u64> {
+    fn last_released(&self, publisher: SlotId, reader: &Found<'_>) -> Option<u64> {
         let table = (reader.kind == Kind::Subscription).then(|| reader.hot.ack_table())?;
         self.peers.read(reader.hot.ctx_id(), |memory| read_by(memory, table, released_key(publisher, reader.hot)))
     }

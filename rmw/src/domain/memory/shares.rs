@@ -1,8 +1,8 @@
 //! How the publishers of a computer share the file system of shared memory.
 //!
 //! The rule is that of a network switch whose ports share one buffer: a queue may be only as long as the free space
-//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too. Only when
-//! memory is tight do the queues that cannot be evicted have a [common limit](limit_of_pinned).
+//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too. Only
+//! when memory is tight do the queues that cannot be evicted have a [common limit](limit_of_pinned).
 
 use shoal_shm::segment::Space;
 

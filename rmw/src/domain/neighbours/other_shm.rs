@@ -44,7 +44,10 @@ struct Mounts {
 impl Mounts {
     /// The mounts of this process. `None` if the user has set `SHOAL_DIR`.
     fn own(root: &Path) -> Option<Mounts> {
-        let shm = is_default_root(root).then(|| root.metadata().ok())??;
+        if !is_default_root(root) {
+            return None;
+        }
+        let shm = root.metadata().ok()?;
         let device = std::fs::metadata("/").map_or(0, |found| found.dev());
         let ipc = std::fs::metadata("/proc/self/ns/ipc").map_or(0, |found| found.ino());
         let namespace = std::fs::metadata("/proc/self/ns/mnt").ok().map(|found| found.ino());

@@ -22,8 +22,9 @@ const MAX_WAIT_NS: u64 = 60_000;
 /// A buffer that was not used for so many nanoseconds is freed.
 const IDLE_TIMEOUT_NS: u64 = 1_000_000_000;
 
-/// Without a free CPU, or beside a slow publisher, an invitation only costs CPU time. So after each one that was in
-/// vain, a subscription leaves out twice as many messages before it asks again, up to this number.
+/// Without a free CPU, or with a slow publisher, an invitation only costs CPU time. So a subscription backs off
+/// exponentially: after each useless invitation it leaves out twice as many messages before it asks again, up to this
+/// number.
 const MAX_BACKOFF: u32 = 15;
 
 /// What a subscription reads ahead.
@@ -43,13 +44,13 @@ struct State {
     /// Whether the thread has stopped waiting for the publisher before it had copied half of the array.
     has_given_up: bool,
     has_asked: bool,
-    /// How many messages the subscription still leaves out, and how many after the next invitation in vain.
+    /// How many messages the subscription still leaves out, and how many after the next useless invitation.
     backoff: u32,
     next_backoff: u32,
 }
 
 /// How many more nanoseconds a thread may poll for its publisher. Copying adds to the budget, so a thread waits at most
-/// as long as it copies. Beside a slower publisher, read-ahead would cost more CPU time than it saves latency.
+/// as long as it copies. With a slower publisher, read-ahead would cost more CPU time than it saves latency.
 struct WaitBudget(u64);
 
 impl WaitBudget {
@@ -129,8 +130,8 @@ impl Subscriber {
         }
     }
 
-    /// Calls `decode` for a long sample, with the buffer unless another thread is using that. The buffer has a copy only
-    /// of this very sample. `sample` is its publisher and its sequence number in the ring.
+    /// Calls `decode` for a long sample, with the buffer unless another thread is using that. The buffer has a copy
+    /// only of this very sample. `sample` is its publisher and its sequence number in the ring.
     pub(crate) fn take(
         &self,
         registry: &Registry,

@@ -50,12 +50,12 @@ fn is_on(value: &OsStr) -> Result<bool> {
 /// while the other CPUs are idle.
 const TURN_SAVING: Nanos = 100_000;
 
-/// A peer that answers a large message needs about a nanosecond for so many of its bytes: it copies the message out, and
-/// its answer in.
+/// A peer that answers a large message needs about a nanosecond for so many of its bytes: it copies the message out,
+/// and its answer in.
 const BYTES_PER_NANOSECOND: usize = 2;
 
-/// The sizes of the messages after which a poll earns that time too. A shorter copy is within [`SLEEP_COST`], and beside
-/// a longer copy the sleep hardly matters.
+/// The sizes of the messages after which a poll earns that time too. A shorter copy is within [`SLEEP_COST`], and
+/// compared with a longer copy the sleep hardly matters.
 const POLLED_COPIES: RangeInclusive<usize> = 8 << 10..=128 << 10;
 
 /// What one thread knows of its waits. In a library, each thread-local value would cost a function call.
@@ -78,7 +78,7 @@ thread_local! {
     };
 }
 
-/// Notes that this thread sends a copy of `size` bytes.
+/// Records that this thread sends a copy of `size` bytes.
 #[inline]
 pub(crate) fn record_copy(size: usize) {
     if POLLED_COPIES.contains(&size) {

@@ -1,5 +1,5 @@
 //! Helpers for the unread marks: bits that tell a reader which data writers have sent samples. The bits are in the
-//! reader's [`HotCell`]. Data writers that share a bit form a *class*.
+//! reader's [`HotCell`]. Data writers that share a bit form a class.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(crate) fn arrived_key(publisher: SlotId) -> u64 {
     publisher.word() | 1 << 62
 }
 
-/// The key of the entry that says which samples a publisher no longer owes to a reliable KEEP_ALL reader.
+/// The key of the entry that says which samples a publisher no longer has to keep for a reliable KEEP_ALL reader.
 pub(crate) fn released_key(publisher: SlotId, reader: &HotCell) -> u64 {
     if reader.qos().has_filter() && !reader.qos().is_remote() {
         return arrived_key(publisher);

@@ -31,13 +31,13 @@ impl Periods {
         self.counted = self.counted.max(passed);
     }
 
-    /// Notes a sample. The periods that ended before the sample count as missed.
+    /// Records a sample. The periods that ended before the sample count as missed.
     fn sample(&mut self, at: u64) {
         self.elapse(at);
         self.restart(at);
     }
 
-    /// Notes a sample that follows samples whose times are unknown. A period may or may not have passed without a
+    /// Records a sample that follows samples whose times are unknown. A period may or may not have passed without a
     /// sample, so no miss is counted.
     fn restart(&mut self, at: u64) {
         if self.last.is_none_or(|last| last < at) {
@@ -74,7 +74,7 @@ impl OfferedDeadline {
         self.0.is_some()
     }
 
-    /// Notes that a sample was published. Returns true for the first sample: from then on, waiting threads must also
+    /// Records that a sample was published. Returns true for the first sample: from then on, waiting threads must also
     /// watch the clock.
     pub(super) fn published(&self) -> bool {
         self.0.as_ref().is_some_and(Self::begin_period)

@@ -69,7 +69,7 @@ fn peers_generation(registry: &Registry, kind: Kind, topic: TopicHash) -> u64 {
 /// An endpoint's peers, as they were at one value of its topic's generation, and the events that they caused.
 pub(super) struct PeerEvents {
     topic: Box<str>,
-    /// The kinds of events for which peers wake this context's threads (*ring its doorbell*), one bit each.
+    /// The kinds of events for which peers ring this context's doorbell, one bit each.
     watched: AtomicU32,
     /// The kinds of events that have happened and were not taken, one bit each. Most calls read only these bits, and
     /// take no lock.

@@ -49,7 +49,7 @@ impl Publisher {
         }
     }
 
-    /// Returns a function that tells whether the publisher has ended, and no reader can take its samples any more. The
+    /// Returns a function that checks whether the publisher has ended, and no reader can take its samples any more. The
     /// function returns false once the context is dropped, because it cannot know then.
     pub fn watch_end(&self) -> Box<dyn Fn() -> bool + Send + Sync> {
         let (context, slot) = (Arc::downgrade(self.context()), self.data_writer().slot());

@@ -1,4 +1,4 @@
-//! What a bridge (the process that connects a domain with a network) needs to represent subscriptions and publishers of
+//! What a bridge needs to represent subscriptions and publishers of
 //! other computers.
 
 use std::ops::RangeInclusive;
@@ -40,8 +40,8 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Joins a topic without entering the graph. Publishers keep samples for this relay and wake it, but do not count it
-    /// as a subscription. `qos` should be best effort, so that no publisher waits for it.
+    /// Joins a topic without entering the graph. Publishers keep samples for this relay and wake it, but do not count
+    /// it as a subscription. `qos` should be best effort, so that no publisher waits for it.
     ///
     /// # Errors
     /// A name is over-long, or the registry is full.
@@ -113,8 +113,8 @@ impl Relay {
         self.reader.confirm(publisher, Some(taken), arrived);
     }
 
-    /// Tells the publishers whether the remote subscription has a content filter. If so, they keep the samples that
-    /// have not [arrived](Self::confirm) beyond its depth, also if it is best effort.
+    /// Reports to the publishers whether the remote subscription has a content filter. If so, they keep the samples
+    /// that have not [arrived](Self::confirm) beyond its depth, also if it is best effort.
     pub fn set_has_filter(&self, has_filter: bool) {
         let reader = self.data_reader();
         if reader.context().is_usable() {
@@ -165,7 +165,7 @@ impl Publisher {
 }
 
 impl AsProxy<'_> {
-    /// Tells subscriptions that the publisher's [stream](crate::StreamWriter) has broken off, as the death of the
+    /// Reports to subscriptions that the publisher's [stream](crate::StreamWriter) has broken off, as the death of the
     /// process would, unless the stream is finished. Drop the publisher after this.
     ///
     /// # Errors
@@ -174,7 +174,8 @@ impl AsProxy<'_> {
         self.0.data_writer().mark_broken()
     }
 
-    /// Tells subscriptions that `count` messages of the original publisher will never come. They count them as lost.
+    /// Reports to subscriptions that `count` messages of the original publisher will never come. They count them as
+    /// lost.
     ///
     /// # Errors
     /// The context was shut down.

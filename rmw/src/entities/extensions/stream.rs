@@ -1,4 +1,4 @@
-//! Streams: bytes in chunks. No more chunks are in flight than a window allows, and the producer never waits. *Credit*
+//! Streams: bytes in chunks. No more chunks are in flight than a window allows, and the producer never waits. Credit
 //! is how many more chunks the producer may send before its consumers have consumed some.
 
 use std::sync::Arc;

@@ -11,7 +11,7 @@ use crate::values::error::Result;
 use crate::values::options::JournalOptions;
 use crate::writing::data_writer::progress::ReaderLag;
 
-/// A publisher's *stream*: all samples that the publisher sends, from the first one until it finishes the stream. A
+/// A publisher's stream: all samples that the publisher sends, from the first one until it finishes the stream. A
 /// [`Stream`](crate::Stream) sends chunks of bytes in it, with a bounded window.
 #[derive(Clone, Copy)]
 pub struct StreamWriter<'a>(&'a Publisher);
@@ -34,7 +34,7 @@ impl StreamWriter<'_> {
         self.0.data_writer().finish()
     }
 
-    /// Ends a session (a *day*), while the stream continues. Each existing subscription that watches streams gets
+    /// Ends a session (a day), while the stream continues. Each existing subscription that watches streams gets
     /// [`Outcome::EndOfDay`] after the samples that were sent before this call, once for each call.
     ///
     /// # Errors
@@ -53,7 +53,7 @@ impl StreamWriter<'_> {
         self.0.data_writer().lag()
     }
 
-    /// Waits until each matched reliable subscription has *taken* what was sent before this call, for at most `budget`
+    /// Waits until each matched reliable subscription has taken what was sent before this call, for at most `budget`
     /// (`None`: for ever). [`Outcome::Ready`]: all have. With [`Outcome::TimedOut`] and [`Outcome::Interrupted`], the
     /// list has the subscriptions that are still behind. Samples that a KEEP_LAST subscription skips count as taken. A
     /// subscription whose process died does not count.
@@ -80,7 +80,7 @@ impl StreamWriter<'_> {
         self.0.data_writer().begin_queue(window, lease)
     }
 
-    /// Keeps the stream on disk too, in files called a *journal*. The publisher must not have sent anything yet.
+    /// Keeps the stream on disk too, in files called a journal. The publisher must not have sent anything yet.
     ///
     /// Each message is written to the journal and sent, or neither. Subscriptions that join later get the journal as
     /// history, even if the publisher has died or the machine was restarted. The next publisher of the topic takes the

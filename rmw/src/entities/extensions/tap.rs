@@ -1,4 +1,4 @@
-//! What a *tap* needs to read every publisher of a topic from its first message.
+//! What a tap needs to read every publisher of a topic from its first message.
 
 use std::sync::Arc;
 

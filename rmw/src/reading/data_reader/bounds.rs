@@ -6,10 +6,10 @@
 //! that was shed reads nothing more of that publisher, and the publisher keeps nothing for it, until the reader joins
 //! the publisher again.
 //!
-//! Only a program that uses the extensions can do that, and it may first use them after it was shed. So with bounds from
-//! the configuration file, shedding is *deferred*: the reader records the event, counts the samples beyond the bounds
-//! as lost, and goes on. It stops reading that publisher when its user shows that it
-//! [knows of shedding](leave_rejoining_to_user).
+//! Only a program that uses the extensions can do that, and it may first use them after it was shed. So with bounds
+//! from the configuration file, shedding is *deferred*: the reader records the event, counts the samples beyond the
+//! bounds as lost, and goes on. It stops reading that publisher when its user shows that it [knows of
+//! shedding](leave_rejoining_to_user).
 
 use std::collections::HashMap;
 
@@ -154,8 +154,11 @@ impl BoundsCheck {
             if copies.contains(sequence) {
                 return None;
             }
-            let fits = bytes.checked_sub(size).map(|rest| bytes = rest).is_some();
-            (!fits && sequence != newest).then_some(sequence)
+            if size <= bytes {
+                bytes -= size;
+                return None;
+            }
+            (sequence != newest).then_some(sequence)
         });
         if self.fitting.len() > sources.len() {
             self.fitting.retain(|id, _| sources.find(*id).is_some());
@@ -178,8 +181,8 @@ pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
     }
 }
 
-/// Defers the shedding of a reader that goes on by itself. Call this before the reader moves past the gap. Returns false
-/// for other readers, and after the first gap in this source.
+/// Defers the shedding of a reader that goes on by itself. Call this before the reader moves past the gap. Returns
+/// false for other readers, and after the first gap in this source.
 pub(super) fn defer_shedding(sources: &mut Sources, streams: &mut Streams, index: usize) -> bool {
     if sources.window.overflow != Overflow::Lose || sources[index].has_deferred_shedding {
         return false;

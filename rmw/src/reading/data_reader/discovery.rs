@@ -161,7 +161,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let requested = Some(setup.qos.lifespan).filter(|ns| *ns != Qos::INFINITE && applies);
     let lifespans = qos.map(|qos| qos.lifespan).into_iter().chain(requested);
     source.lifespan = lifespans.filter_map(|ns| u64::try_from(ns).ok()).min();
-    // The user is not told of days (sessions of a publisher) that ended before the reader joined. A publisher that ends
+    // The user gets no events for days that ended before the reader joined. A publisher that ends
     // a day after this count finds the reader in the registry, and marks it.
     source.days_before =
         history.and_then(|_| registry.endings().days_after(found.slot, context_id, 0)).map_or(0, |days| days.count);

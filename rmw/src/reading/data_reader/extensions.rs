@@ -125,8 +125,7 @@ impl Countable for StreamEventCounter {
 impl DataReader {
     pub(crate) fn set_limits(&self, limits: Limits) -> Result<()> {
         if limits.sheds {
-            // The user learns from a stream event that the reader was *shed*: disconnected from a publisher for
-            // exceeding the limits.
+            // The user learns from a stream event that the reader was shed.
             self.watch_streams();
         }
         self.locked(|state| {

@@ -17,7 +17,7 @@ pub(super) enum Fate {
     Rejected,
     /// It came from another computer a second time.
     Duplicate,
-    /// The reader has no claim to it: it was sent before the reader joined, or the reader was shed.
+    /// The reader does not expect it: it was sent before the reader joined, or the reader was shed.
     NotExpected,
     /// The reader should have got it.
     Lost(LossCause),
@@ -62,7 +62,7 @@ pub struct Fates {
 }
 
 impl Fates {
-    /// Counts samples, and tells the user and observers what they have to know.
+    /// Counts samples, and reports losses and skips to the user and to observers.
     #[inline(always)]
     pub(super) fn add(&mut self, count: u64, fate: Fate, setup: &ReaderSetup) {
         let total = match fate {

@@ -1,5 +1,5 @@
-//! Samples that are read from disk: history that a publisher's ring never had, or no longer has. A *notice* is the file
-//! in which the publisher says where its journal is. A *shortage* is a lack of file descriptors or memory.
+//! Samples that are read from disk: history that a publisher's ring never had, or no longer has. The publisher's
+//! [`Notice`] has the location of its journal. "Shortage" means a lack of file descriptors or memory here.
 //!
 //! The reader numbers the samples of a journaled source as the journal does. It tries the ring first, and then the
 //! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`).

@@ -1,4 +1,4 @@
-//! Finding the *orphaned* journals: messages on disk whose publishers have all gone. A reader searches for them once,
+//! Finding the orphaned journals: messages on disk whose publishers have all gone. A reader searches for them once,
 //! while it joins.
 
 use std::io;
@@ -87,8 +87,8 @@ fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<Fil
     Ok(())
 }
 
-/// Whether a source has this journal. A publisher that the reader ignores (*muted*) counts only while it lives: the
-/// reader must not get a living muted publisher's messages from disk instead.
+/// Whether a source has this journal. A publisher that the reader ignores counts only while it lives: the reader must
+/// not get that publisher's messages from disk instead.
 fn has_source(sources: &Sources, journal: u64) -> bool {
     let counts = |source: &Source| !source.is_ignored() || is_alive(sources, source);
     sources.iter().any(|source| source.journal_id() == Some(journal) && counts(source))

@@ -2,7 +2,7 @@
 //! several readers at once.
 //!
 //! The reader stays in the registry, so after each sample the publisher sets a mark, or finds it still set. The reader
-//! first notes that the publisher may have unread samples, and then loads the publisher's head. A sample above that
+//! first records that the publisher may have unread samples, and then loads the publisher's head. A sample above that
 //! head is committed later, so its mark is still to come. A sample whose mark the reader has taken before is at or
 //! below that head.
 

@@ -1,5 +1,5 @@
-//! The reader of a [`Relay`](crate::tools::Relay), which represents a subscription on another computer. It reads samples
-//! without taking them, and its user confirms how far the subscription there has taken them.
+//! The reader of a [`Relay`](crate::tools::Relay), which represents a subscription on another computer. It reads
+//! samples without taking them, and its user confirms how far the subscription there has taken them.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -88,8 +88,8 @@ pub struct PublisherProgress {
     pub is_keyed: bool,
     /// The publisher has left the graph.
     pub has_left: bool,
-    /// For the proxy of another bridge: how many messages it has lost on their way here, and how many of them before the
-    /// relay joined.
+    /// For the proxy of another bridge: how many messages it has lost on their way here, and how many of them before
+    /// the relay joined.
     pub lost: u64,
     /// See [`lost`](Self::lost).
     pub lost_before: u64,
@@ -323,8 +323,8 @@ impl RelayReader {
         })
     }
 
-    /// Tells a publisher how far its samples are `taken`, and how far they have `arrived` on the other computer. If
-    /// `taken` is `None`, the relay wants nothing more of the publisher.
+    /// Reports to a publisher how far its samples are `taken`, and how far they have `arrived` on the other computer.
+    /// If `taken` is `None`, the relay wants nothing more of the publisher.
     pub(crate) fn confirm(&self, slot: SlotId, taken: Option<u64>, arrived: u64) {
         if !self.data_reader.context().is_usable() {
             return;

@@ -22,7 +22,7 @@ use crate::values::options::Start;
 /// How many remote publishers a reader remembers. It forgets first the publisher that has been silent longest.
 const MAX_ORIGINS: usize = 256;
 
-/// How much too old a message may seem, because its bridge has to estimate the remote clock.
+/// The tolerance for the age of a message, because its bridge has to estimate the remote clock.
 const AGE_ERROR_NS: u64 = 100_000_000;
 
 /// The unread copies of one publisher, oldest first, each with its fate.
@@ -160,8 +160,8 @@ impl DuplicateFilter {
         wanted
     }
 
-    /// How many of the unread samples that the reader wants are copies of such a sample of another publisher. Two bridges
-    /// may publish the same message.
+    /// How many of the unread samples that the reader wants are copies of such a sample of another publisher. Two
+    /// bridges may publish the same message.
     #[cold]
     pub(super) fn count_cross_source_copies(&self, sources: &Sources, samples: &mut Samples) -> u64 {
         let remote = || sources.ready().iter().map(|index| &sources[*index]).filter(|it| sources.may_have_copies(it));

@@ -1,4 +1,4 @@
-//! The messages of a remote publisher that never reached its *proxy*, the publisher by which a bridge represents it.
+//! The messages of a remote publisher that never reached its proxy, the publisher by which a bridge represents it.
 //! The proxy counts them in its record in the registry, and each reader adds them to its lost event.
 
 use shoal_registry::Record;

@@ -158,8 +158,8 @@ impl ReaderSetup {
 
     /// Like [`start_at`](Self::start_at), for a reader that has joined the data writer before.
     ///
-    /// DDS does not announce the depth of a writer. So its proxy has none, and repeats the history only for a new reader.
-    /// For an earlier reader, the history is what the proxy still has within that reader's own depth.
+    /// DDS does not announce the depth of a writer. So its proxy has none, and repeats the history only for a new
+    /// reader. For an earlier reader, the history is what the proxy still has within that reader's own depth.
     pub(super) fn restart_at(&self, offered: HotQos, head: u64, window: u64) -> u64 {
         if self.has_unknown_history(offered) {
             return head.saturating_sub(window.min(self.depth.into()));
@@ -186,8 +186,8 @@ impl UnreadSamples {
         Self { topic, watermarks: Watermarks::default() }
     }
 
-    /// Call this when the reader ends. If a cache still has the watermarks, the end of a later reader frees them, because
-    /// the cache's thread may be a real-time thread.
+    /// Call this when the reader ends. If a cache still has the watermarks, the end of a later reader frees them,
+    /// because the cache's thread may be a real-time thread.
     pub(super) fn end(self: &Arc<Self>) {
         static ENDED: ForkSafe<Vec<Arc<UnreadSamples>>> = ForkSafe::new(Vec::new());
         self.watermarks.hide();

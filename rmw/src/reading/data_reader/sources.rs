@@ -1,4 +1,4 @@
-//! How far a reader has read each of its [`Source`]s: its *watermarks*. A user who holds a sample's credit has taken the
+//! How far a reader has read each of its [`Source`]s: its watermarks. A user who holds a sample's credit has taken the
 //! sample, but lets the publisher count it as unread.
 //!
 //! Other modules get only shared references to a [`Source`], so [`Sources`] alone keeps these invariants:
@@ -146,9 +146,9 @@ impl Sources {
         self.list.find_keyed();
     }
 
-    /// Whether the source's samples may include [copies](super::relayed) that have to be left out of the window. A filter
-    /// and keys have their own limits, only the bounds may shed a reader, and a queue of KEEP_ALL is too long to be
-    /// searched.
+    /// Whether the source's samples may include [copies](super::relayed) that have to be left out of the window. A
+    /// filter and keys have their own limits, only the bounds may shed a reader, and a queue of KEEP_ALL is too long to
+    /// be searched.
     pub(super) fn may_have_copies(&self, source: &Source) -> bool {
         let window = &self.window;
         source.is_remote && !source.is_keyed && !window.would_shed(source) && window.reach() < KEEP_ALL_DEPTH.into()
@@ -204,8 +204,8 @@ impl Sources {
         }
     }
 
-    /// Deactivates the classes that have no unread samples. `last_visit` gets each of their sources before that, because
-    /// the data writers may free their registry slots afterwards.
+    /// Deactivates the classes that have no unread samples. `last_visit` gets each of their sources before that,
+    /// because the data writers may free their registry slots afterwards.
     #[inline(always)]
     pub(super) fn deactivate_read(&mut self, mut last_visit: impl FnMut(&Self, &Source)) {
         'classes: for bit in bits(self.active()) {
@@ -321,7 +321,7 @@ impl Sources {
         self.counts.add(count, fate);
     }
 
-    /// Works like [`advance`](Self::advance), but the reader has no claim to the samples that were sent before it joined.
+    /// Works like [`advance`](Self::advance), but samples from before the reader joined count as not expected.
     pub(super) fn advance_live(&mut self, index: usize, last: u64, fate: Fate) {
         let source = &self.list[index];
         if source.watermark < source.bound && !source.expects_history {
@@ -382,7 +382,7 @@ impl Sources {
         self.list[index].has_deferred_shedding = true;
     }
 
-    /// Notes that all samples up to `sequence` are counted as arrived. Returns how many were not counted before.
+    /// Records that all samples up to `sequence` are counted as arrived. Returns how many were not counted before.
     pub(super) fn count_to(&mut self, index: usize, sequence: u64) -> u64 {
         let counted = &mut self.list[index].counted;
         let new = sequence.saturating_sub(*counted);
@@ -390,12 +390,12 @@ impl Sources {
         new
     }
 
-    /// Notes that no sample above the watermark is counted as arrived.
+    /// Records that no sample above the watermark is counted as arrived.
     pub(super) fn reset_count(&mut self, index: usize) {
         self.list[index].counted = self.list[index].watermark;
     }
 
-    /// Gives a sample its fate that leaves the filter's queue. Of its source, the queue still has the samples from
+    /// Counts the fate of a sample that leaves the filter's queue. Of its source, the queue still has the samples from
     /// `waiting` on, and has no copy of those from `unsaved` on.
     pub(super) fn dequeue(&mut self, source: SourceId, waiting: Option<u64>, unsaved: Option<u64>, fate: Fate) {
         self.counts.dequeue(fate);
@@ -442,7 +442,7 @@ impl Sources {
         self.registry.own(self.setup.slot).set_has_filter(filters_all);
     }
 
-    /// Tells the publishers that the reader has copies of all samples that have passed the filter.
+    /// Reports to the publishers that the reader has copies of all samples that have passed the filter.
     pub(super) fn mark_all_saved(&mut self) {
         for index in 0..self.list.len() {
             if self.list[index].unsaved.take().is_some() {
@@ -481,7 +481,7 @@ impl Sources {
         }
     }
 
-    /// Replaces the table of acknowledgements by one that lists the current sources, and notes whether the reader has
+    /// Replaces the table of acknowledgements by one that lists the current sources, and records whether the reader has
     /// to try again.
     pub(super) fn rebuild_acks(&mut self) {
         if self.acks.rebuild(&self.list.registry, &self.setup, &self.list).is_err() {

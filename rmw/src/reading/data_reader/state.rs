@@ -204,7 +204,7 @@ impl ReaderState {
         sources.set_filters_all(has_filter && !sources.window.is_bounded && self.min_depth == 1);
     }
 
-    /// Tells network bridges which samples the reader wants. `None`: all samples.
+    /// Reports to network bridges which samples the reader wants. `None`: all samples.
     pub(super) fn set_demand(&mut self, demand: Option<Demand>) {
         let setup = &self.queue.sources.setup;
         let had_demand = std::mem::replace(&mut self.has_demand, demand.is_some());

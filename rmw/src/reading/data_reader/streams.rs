@@ -23,7 +23,7 @@ pub struct StreamEvent {
     /// The GID of the publisher. `None`: all publishers of the topic have ended.
     pub publisher: Option<Gid>,
     /// The sequence number of the last sample of the stream or of the day, or of the last sample that a subscription
-    /// took before it was disconnected for lagging (*shed*). 0 for the whole topic, and for a publisher that sent
+    /// took before it was shed. 0 for the whole topic, and for a publisher that sent
     /// nothing.
     pub last_sequence: u64,
 }

@@ -175,7 +175,7 @@ impl SampleQueue {
         Ok(())
     }
 
-    /// Notes which classes of data writers have announced samples, which makes those classes *active*, and finds new
+    /// Activates the classes of data writers that have announced samples, and finds new
     /// data writers. Returns false if there was nothing to do.
     #[inline(always)]
     pub(super) fn poll(&mut self) -> bool {
@@ -268,8 +268,8 @@ impl SampleQueue {
     }
 
     /// Calls `visit` up to `count` times, each time with the source whose next sample is the oldest, among the
-    /// [ready](Sources::ready) sources that `is_chosen`. `visit` moves the source's watermark, and returns whether to go
-    /// on. Returns false if `visit` has stopped, or has caused a scan.
+    /// [ready](Sources::ready) sources that `is_chosen`. `visit` moves the source's watermark, and returns whether to
+    /// go on. Returns false if `visit` has stopped, or has caused a scan.
     pub(super) fn for_oldest(
         &mut self,
         count: u64,

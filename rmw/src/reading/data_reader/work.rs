@@ -2,8 +2,8 @@
 //!
 //! For a queue, the watermark of the [`Source`] is the last item up to which all items are acknowledged, by any reader.
 //! So the queue counts as unread while there is work. That keeps the memory of a publisher that has left, and delays
-//! the publisher's end-of-stream event until the last acknowledgement. A claim expires after a time, its *lease*. The
-//! queue's *table* has a *cell* with the state of each item.
+//! the publisher's end-of-stream event until the last acknowledgement. A claim expires when its lease ends. The queue's
+//! table has a cell with the state of each item.
 
 use std::sync::Arc;
 
@@ -138,11 +138,13 @@ impl Work {
     /// Gives back all claimed items, because the reader is leaving.
     pub(super) fn give_back_all(&self, registry: &Registry) {
         for item in &self.claimed {
-            self.table(item.slot()).map(|table| give_back(registry, table, item));
+            if let Some(table) = self.table(item.slot()) {
+                give_back(registry, table, item);
+            }
         }
     }
 
-    /// Moves the watermarks to what the consumers have acknowledged, and notes which sources have nothing unread. An
+    /// Moves the watermarks to what the consumers have acknowledged, and records which sources have nothing unread. An
     /// error comes with the index of a source whose table is damaged, or cannot be mapped now.
     pub(super) fn update(&mut self, queue: &mut SampleQueue) -> std::result::Result<(), (usize, Error)> {
         self.producers.retain(|producer| queue.sources.find(SourceId::Writer(producer.slot)).is_some());

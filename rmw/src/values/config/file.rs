@@ -217,8 +217,10 @@ fn seconds<'de, D: Deserializer<'de>>(key: &str, from: D) -> std::result::Result
 /// Parses a journal folder. The path must be absolute, because processes have different working directories.
 fn folder<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<Option<PathBuf>, D::Error> {
     let given = PathBuf::deserialize(from)?;
-    let wrong = || D::Error::custom(format!("journal = {given:?}: give a path that begins with /"));
-    given.is_absolute().then(|| given.clone()).map(Some).ok_or_else(wrong)
+    if !given.is_absolute() {
+        return Err(D::Error::custom(format!("journal = {given:?}: give a path that begins with /")));
+    }
+    Ok(Some(given))
 }
 
 #[cfg(test)]

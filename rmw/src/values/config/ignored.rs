@@ -33,7 +33,8 @@ pub fn value(name: &str) -> Option<String> {
     std::env::var_os(name).filter(|value| !value.is_empty()).map(|value| value.to_string_lossy().into_owned())
 }
 
-/// Whether `ROS_SECURITY_ENABLE` asks for security. rcl accepts only `true`, but other spellings mean the same to a user.
+/// Whether `ROS_SECURITY_ENABLE` asks for security. rcl accepts only `true`, but other spellings mean the same to a
+/// user.
 pub fn asks_for_security() -> bool {
     value("ROS_SECURITY_ENABLE").is_some_and(|value| !["false", "0", "no", "off"].contains(&&*value.to_lowercase()))
 }

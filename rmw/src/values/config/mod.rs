@@ -1,9 +1,5 @@
-//! Settings as users write them: in the configuration file and in the environment.
-//!
-//! - `file`: the file that `SHOAL_CONFIG` names
-//! - `qos`: the QoS overrides in that file
-//! - `text`: encodings, names and words in TOML files
-//! - `ignored`: environment variables that ask for something that this middleware does not do
+//! Settings as users write them: in the configuration file and in the environment. Start with `file`, which reads the
+//! file that `SHOAL_CONFIG` names.
 
 pub(crate) mod file;
 pub mod ignored;

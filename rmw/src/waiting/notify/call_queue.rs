@@ -9,7 +9,7 @@
 use crate::domain::callbacks::interface::CallbackKey;
 use crate::values::clock::mono_ns;
 
-/// An entry's callback, and the total of its arrivals that it is to know of.
+/// An entry's callback, and the total of its arrivals that the call has to report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
     pub(super) key: CallbackKey,
@@ -36,8 +36,8 @@ impl CallQueue {
         self.calls.clear();
     }
 
-    /// Adds the arrivals of one entry after the `reported` ones, up to the total of `last`. `times` tells when the newest
-    /// arrivals were sent, as far as that is known.
+    /// Adds the arrivals of one entry after the `reported` ones, up to the total of `last`. `times` has the times at
+    /// which the newest arrivals were sent, as far as that is known.
     pub(super) fn add(&mut self, reported: u64, last: Call, times: &mut [u64]) {
         times.sort_unstable();
         let unreported = usize::try_from(last.total - reported).unwrap_or(usize::MAX);

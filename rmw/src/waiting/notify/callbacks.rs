@@ -1,6 +1,4 @@
-//! The notifier's implementation of [`Callbacks`], which entities, senders and the context use. The *notifier* calls
-//! the callbacks of a context, mostly from a thread of its own. To *count* is to ask an entity how many messages or
-//! events have arrived.
+//! The notifier's implementation of [`Callbacks`], which entities, senders and the context use.
 
 use std::sync::Arc;
 
@@ -60,7 +58,7 @@ impl Callbacks for Notifier {
             // The callback has forked, and returned in the child.
             return Ok(());
         }
-        // In a lock-step run the thread has to tell the gate which endpoints have callbacks now.
+        // In a lock-step run the thread has to show the gate which endpoints have callbacks now.
         if self.needs_thread(key, registry) || registry.turns().is_in_lock_step() {
             wake_thread(registry);
         }

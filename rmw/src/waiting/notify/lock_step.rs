@@ -1,5 +1,5 @@
 //! The thread that calls callbacks, during a lock-step run, in which one thread of the domain works at a time. Before
-//! each call the thread waits for its turn at the context's *gate*, as a wait does.
+//! each call the thread waits for its turn at the context's gate, as a wait does.
 
 use std::time::Instant;
 

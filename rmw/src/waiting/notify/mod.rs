@@ -1,10 +1,10 @@
 //! The notifier: calls the callbacks of a context.
 //!
 //! Who makes the call. A thread that sends something to an endpoint of its own context calls that endpoint's callback
-//! itself, before its own call into this crate returns ([`CallbackGuard`](crate::domain::callbacks::on_send::CallbackGuard)):
-//! so no other thread is woken. A thread of the context makes all other calls: for what other contexts send, for peers
-//! that come and go, and for what becomes due with time. That thread starts when the first callback is set, and sleeps
-//! at a doorbell of its own.
+//! itself, before its own call into this crate returns
+//! ([`CallbackGuard`](crate::domain::callbacks::on_send::CallbackGuard)): so no other thread is woken. A thread of the
+//! context makes all other calls: for what other contexts send, for peers that come and go, and for what becomes due
+//! with time. That thread starts when the first callback is set, and sleeps at a doorbell of its own.
 //!
 //! Counting. Each thing that is counted ([`Countable`](crate::domain::callbacks::interface::Countable)) has a total
 //! that only grows. The notifier remembers how much of the total was reported, to whatever callback, and reports the
@@ -15,7 +15,7 @@
 //! by their entries in the queue's table, because they pass from one consumer to the next without marks: an item counts
 //! each time that it is free to take after another claim.
 //!
-//! Order. The thread counts all entries in a *round*, and then makes the calls in the order of sending (`call_queue.rs`).
+//! Order. The thread counts all entries in a round, and then makes the calls in the order of sending (`call_queue.rs`).
 //!
 //! Idle entities. The thread does not count a reader that has no marks and whose total was reported, nor an event for
 //! incompatible peers while the peers are unchanged. It finds that out without their locks.
@@ -49,9 +49,9 @@
 //!    need. It never waits for a call. While a call runs, even one further up its own stack, the context's thread makes
 //!    the next. So a callback that sends to itself, or a cycle of callbacks that send to each other, continues in that
 //!    thread, and no stack grows.
-//! 5. The thread keeps the registry alive only while it counts and sleeps, never during a call. The end of the context waits for a
-//!    thread that counts or sleeps, which is short. It does not wait for a thread that is in a call, which may
-//!    need what the ending thread holds (an interpreter's lock). The thread ends when the call returns.
+//! 5. The thread keeps the registry alive only while it counts and sleeps, never during a call. The end of the context
+//!    waits for a thread that counts or sleeps, which is short. It does not wait for a thread that is in a call, which
+//!    may need what the ending thread holds (an interpreter's lock). The thread ends when the call returns.
 //! 6. A wait does not report an event before the event's callback was called
 //!    ([`CallbackHandle::has_pending_call`](crate::domain::callbacks::handle::CallbackHandle::has_pending_call)). So a thread that the event wakes sees
 //!    the effects of the callback. This does not hold for messages: a fast stream would hold back its own reader.

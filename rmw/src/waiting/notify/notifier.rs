@@ -81,8 +81,8 @@ impl Notifier {
         self.changed.notify_all();
     }
 
-    /// Ends the counting of arrivals for the callback in `busy`, and lets other threads continue. Returns whether a call
-    /// is due.
+    /// Ends the counting of arrivals for the callback in `busy`, and lets other threads continue. Returns whether a
+    /// call is due.
     pub(super) fn end_count(&self, key: CallbackKey, arrived: u64) -> bool {
         let mut state = self.state.lock();
         let is_due = state.is_due(key, arrived);

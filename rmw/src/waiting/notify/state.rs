@@ -118,7 +118,7 @@ impl State {
         }
     }
 
-    /// Notes that this thread is counting the arrivals (messages or events) of an entry.
+    /// Records that this thread is counting the arrivals (messages or events) of an entry.
     pub(super) fn begin_count(&mut self, key: CallbackKey) {
         self.busy = Some(Busy { key, call: None, thread: std::thread::current().id() });
     }
@@ -141,7 +141,7 @@ impl State {
         Some(DueCall { callback, count: usize::try_from(count).unwrap_or(usize::MAX) })
     }
 
-    /// Like [`begin`](Self::begin), for a call of the agenda. The key may belong to another entity by now.
+    /// Like [`begin`](Self::begin), for a call from the call queue. The key may belong to another entity by now.
     pub(super) fn begin_if_still_set(&mut self, call: Call) -> Option<DueCall> {
         self.entries.get(&call.key).filter(|entry| entry.setting == call.setting)?;
         self.begin(call.key, call.total)

@@ -1,5 +1,5 @@
-//! The context's callback thread. Each callback has an *entry*. The thread *counts* an entry (asks how many messages or
-//! events have arrived), and calls the callback if there are new ones.
+//! The context's callback thread. The thread counts the arrivals of each callback's [`Entry`], and calls the callback
+//! if there are new ones.
 
 use std::sync::{Arc, Weak};
 
@@ -50,7 +50,7 @@ impl Drop for ThreadExit<'_> {
     }
 }
 
-/// What the callback thread does when its agenda is empty.
+/// What the callback thread does when its call queue is empty.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     /// The thread has started, or has found a reason not to sleep. It checks all entries.
@@ -90,7 +90,7 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     }
 }
 
-/// What a round has found, beside its agenda.
+/// What a round has found, besides the calls.
 #[derive(Default)]
 struct Round {
     /// Whether a call is due, even if it has to wait for the next round.
@@ -121,8 +121,8 @@ struct CallFinder<'a> {
 }
 
 impl CallFinder<'_> {
-    /// Fills the agenda or sleeps, and returns the next phase. This runs no callback: the caller holds a reference to
-    /// the registry, and must not hold it during a callback.
+    /// Fills the call queue or sleeps, and returns the next phase. This runs no callback: the caller holds a reference
+    /// to the registry, and must not hold it during a callback.
     fn find_calls(&mut self, phase: Phase, registry: &Registry) -> Phase {
         match phase {
             Phase::Woken => {
@@ -159,7 +159,7 @@ impl CallFinder<'_> {
         true
     }
 
-    /// Counts the entries that are chosen, and puts their calls on the agenda.
+    /// Counts the entries that are chosen, and puts their calls into the call queue.
     fn round(&mut self, phase: Phase, is_chosen: impl Fn(&Entry) -> bool) -> Round {
         let mut round = Round::default();
         let deferred = self.notifier.state.lock().deferred;

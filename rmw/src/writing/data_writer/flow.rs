@@ -1,5 +1,5 @@
 //! Streams: a data writer that never waits, and has no more samples in flight than its window. Each sample is one
-//! *chunk* of the stream. *Credit* is how many more chunks may be sent now.
+//! chunk of the stream. Credit is how many more chunks may be sent now.
 //!
 //! A sample is in flight until every consumer has consumed it. The consumers are the reliable KEEP_ALL readers, and
 //! their tables of acknowledgements record how far each has come. A producer that waits for credit stores in a shared

@@ -14,7 +14,7 @@ use crate::writing::sample::{Prepared, Scratch};
 #[repr(u8)]
 pub(super) enum Mode {
     Plain,
-    /// The samples are the chunks of a stream with flow control: only a bounded number (the *window*) may be
+    /// The samples are the chunks of a stream with flow control: only a bounded number (the window) may be
     /// unconsumed.
     Stream(Flow),
     /// The samples are the items of a work queue, each for one consumer. The table records which items are claimed or

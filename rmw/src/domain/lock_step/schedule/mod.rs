@@ -1,6 +1,5 @@
-//! Which thread of a context runs next during the context's turn, and when the turn is over. This is part of a
-//! lock-step run, in which contexts take *turns* to handle messages. Waiting threads are held in the context's *gate*
-//! until they are chosen.
+//! Which thread of a context runs next during the context's turn, and when the turn is over. Waiting threads are held
+//! in the context's gate until they are chosen.
 //!
 //! A thread with a triggered guard condition comes first, so timers fire before messages of the same step. Then comes
 //! the unread endpoint with the lowest [`EndpointOrder`].

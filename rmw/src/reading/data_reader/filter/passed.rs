@@ -64,7 +64,7 @@ impl PassedQueue {
         }
     }
 
-    /// Notes that the oldest sample has passed the current filter.
+    /// Records that the oldest sample has passed the current filter.
     pub(super) fn confirm_front(&mut self) {
         if let Some(oldest) = self.samples.front_mut() {
             oldest.is_stale = false;

@@ -93,7 +93,7 @@ impl Acknowledgements {
         }
     }
 
-    /// Replaces the table by one that lists `sources`, and notes in `setup` whether the reader has to try again.
+    /// Replaces the table by one that lists `sources`, and records in `setup` whether the reader has to try again.
     pub(super) fn rebuild(
         &mut self,
         registry: &Registry,

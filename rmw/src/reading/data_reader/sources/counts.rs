@@ -14,7 +14,7 @@ use crate::reading::data_reader::setup::ReaderSetup;
 pub(crate) struct SampleCounts {
     setup: Arc<ReaderSetup>,
     fates: Fates,
-    /// A data writer was dropped with unread samples, and no event of a stream has said so yet.
+    /// A data writer was dropped with unread samples, and no event of a stream has reported that yet.
     pub(crate) has_cut_stream: Cell<bool>,
     /// How many of the lost samples were dropped with their ended data writers.
     pub(crate) lost_of_ended: u64,

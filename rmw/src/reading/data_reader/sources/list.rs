@@ -99,7 +99,7 @@ impl SourceList {
         self.registry.graph().key_table(source.id.slot()?)
     }
 
-    /// Notes which data writers have keys. A data writer may get them after the reader has found it.
+    /// Records which data writers have keys. A data writer may get them after the reader has found it.
     pub(super) fn find_keyed(&mut self) {
         for source in &mut self.sorted {
             let cell = source.id.slot().and_then(|slot| self.registry.graph().hot(slot.index));
@@ -151,8 +151,8 @@ impl SourceList {
         self.sorted.len() < before
     }
 
-    /// Sorts the new sources in, and removes all for which `stays` is false. `on_gone` gets those, if there are any, and
-    /// the remaining ones. It allocates nothing.
+    /// Sorts the new sources in, and removes all for which `stays` is false. `on_gone` gets those, if there are any,
+    /// and the remaining ones. It allocates nothing.
     pub(super) fn update(&mut self, stays: impl Fn(&mut Source) -> bool, on_gone: impl FnOnce(&[Source], &[Source])) {
         let has_new = self.sorted.len() > self.class_starts[CLASSES] as usize;
         let mut count = 0;

@@ -50,7 +50,7 @@ pub(crate) enum SourceStatus {
     Forgotten,
 }
 
-/// What the reader knows of the journal of a source. A publisher describes its journal in a *notice* file.
+/// What the reader knows of the journal of a source. A publisher describes its journal in a notice file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum JournalLink {
     /// The reader has not found a journal.
@@ -116,7 +116,7 @@ pub(crate) struct Source {
     pub(crate) start: u64,
     /// The source's last sample when the reader joined. Samples up to this one are history.
     pub(crate) bound: u64,
-    /// The reader has a claim to the history, too: it is a tap for which the data writer has kept its first samples.
+    /// The reader expects the history, too: it is a tap for which the data writer has kept its first samples.
     pub(crate) expects_history: bool,
     /// How many days (see `shoal_publisher_end_of_day` in `shoal.h`) the source had ended when the reader joined.
     pub(crate) days_before: u64,

@@ -15,7 +15,7 @@ pub(crate) enum Overflow {
     Skip,
     /// The reader reads them from the source's journal, or skips them if there is no journal.
     ReadJournal,
-    /// The reader skips nothing silently. Its bounds disconnect it from the source instead, and the user is told.
+    /// The reader skips nothing silently. Its bounds disconnect it from the source instead, and the user gets an event.
     Shed,
     /// The configuration file asks for [`Shed`](Self::Shed), but the user may never join the source again. So the
     /// reader defers the shedding, counts what it skips as lost, and goes on.
@@ -109,7 +109,7 @@ impl Window {
         cause: LossCause,
     ) -> Fate {
         let is_surplus = head.is_some_and(|head| head.saturating_sub(self.size) >= sequence);
-        // A service that asks for earlier requests has no claim to those that their client no longer has.
+        // A service that asks for earlier requests does not expect those that their client no longer has.
         if self.reads_requests && sequence <= source.bound {
             Fate::NotExpected
         } else if self.filters_all {
