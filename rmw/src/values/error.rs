@@ -121,7 +121,7 @@ pub enum ErrorKind {
 
 impl Error {
     /// Whether shared memory or the registry is full, so that the same call may succeed later.
-    pub fn is_out_of_room(&self) -> bool {
+    pub fn is_out_of_resources(&self) -> bool {
         match self {
             Error::Alloc { .. } => true,
             Error::Claim { source, .. } => matches!(**source, ClaimError::Full { .. } | ClaimError::NoSpace { .. }),

@@ -278,11 +278,11 @@ impl Relayed {
     ///
     /// The copy looks like the history of another origin, so the volatile subscriptions of older releases skip it.
     #[must_use]
-    pub fn ahead(self) -> Self {
+    pub fn as_early_copy(self) -> Self {
         Self { origin: !self.origin & ORIGIN_MASK, is_history: true, ..self }
     }
 
-    /// The message of which this would be the [early copy](Self::ahead).
+    /// The message of which this would be the [early copy](Self::as_early_copy).
     pub(crate) fn original(self) -> Option<Self> {
         self.is_history.then_some(Self { origin: !self.origin & ORIGIN_MASK, is_history: false, ..self })
     }

@@ -65,7 +65,7 @@ impl<'a> Waitable<'a> {
                         InterruptMode::UntilResumed => reader.stream_outcome().is_some(),
                     })
             }
-            Waitable::Relay(relay) => relay.has_news(),
+            Waitable::Relay(relay) => relay.has_changes(),
             Waitable::Service(service) => service.has_data(),
             Waitable::Client(client) => client.has_data(),
             Waitable::Guard(guard) => guard.is_set(),

@@ -28,7 +28,7 @@ pub fn is_limited(node: &Detail) -> bool {
 }
 
 /// Whether the bridge with this context may reach other computers.
-pub fn reaches_out(dir: &DomainDir, bridge: u64) -> bool {
+pub fn reaches_other_computers(dir: &DomainDir, bridge: u64) -> bool {
     read_note(dir, bridge, LOCAL_BRIDGE).is_none()
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn warn_of_bridge(registry: &Registry, node: &str) {
         registry.graph().for_each_matching(Kind::Node, TopicHash::of(name), 0, &mut |found| {
             let (index, id) = (found.hot.owner().0, found.hot.ctx_id());
             let is_bridge = found.hot.qos().is_remote() && registry.context_alive(index, id);
-            has_bridge |= is_bridge && reaches_out(registry.dir(), id);
+            has_bridge |= is_bridge && reaches_other_computers(registry.dir(), id);
         });
     }
     if has_bridge {

@@ -61,8 +61,8 @@ impl Relay {
 
     /// Whether a [`poll`](Self::poll) would find something. Publishers that come or go wake only a thread that also
     /// waits for the graph.
-    pub fn has_news(&self) -> bool {
-        self.reader.has_news()
+    pub fn has_changes(&self) -> bool {
+        self.reader.has_changes()
     }
 
     /// The matching publishers that may have changed since the last poll.
@@ -225,7 +225,7 @@ impl AsProxy<'_> {
     ///
     /// # Errors
     /// The context was shut down.
-    pub fn was_alive(&self, age: Duration) -> Result<()> {
+    pub fn assert_liveliness(&self, age: Duration) -> Result<()> {
         self.0.assert_liveliness_since(age.as_nanos().try_into().unwrap_or(u64::MAX))
     }
 

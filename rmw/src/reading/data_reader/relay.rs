@@ -175,7 +175,7 @@ impl RelayReader {
     }
 
     /// Whether a [`poll`](Self::poll) would find a change.
-    pub(crate) fn has_news(&self) -> bool {
+    pub(crate) fn has_changes(&self) -> bool {
         let setup = &self.data_reader.setup;
         setup.context.registry().graph().hot(setup.slot.index).is_some_and(|own| unread::is_marked(own.pending()))
             || self.polled != Some(setup.writers_generation())

@@ -2,7 +2,7 @@
 //!
 //! After a bridge has restarted or a link was down, the latched messages of a remote publisher arrive a second time,
 //! from a new local publisher. The reader skips the messages that it has taken before. A best-effort reader
-//! also takes the [early copies](Relayed::ahead) of messages, and then skips the later ones.
+//! also takes the [early copies](Relayed::as_early_copy) of messages, and then skips the later ones.
 //!
 //! The samples that a reader skips in these ways are *copies*. They do not count against its depth or its bounds.
 

@@ -312,7 +312,7 @@ impl Sources {
                 source.waiting.get_or_insert(last);
                 source.unsaved.get_or_insert(last);
             }
-            Fate::Duplicate | Fate::Unowed => source.skipped_copies = source.skipped_copies.saturating_add(count),
+            Fate::Duplicate | Fate::NotExpected => source.skipped_copies = source.skipped_copies.saturating_add(count),
             Fate::Unfiltered => source.has_gap |= count > 0,
             _ => {}
         }

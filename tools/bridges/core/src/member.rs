@@ -79,7 +79,7 @@ impl Member {
         let entries = with_their_nodes(|| shoal_rmw::graph::entries(&self.context))?;
         if let Some(node) = entries.iter().find(|entry| localhost::is_limited(entry)) {
             let is_first = !self.has_met_limited_node.swap(true, Ordering::Relaxed);
-            if is_first && localhost::reaches_out(self.context.dir(), self.context.id()) {
+            if is_first && localhost::reaches_other_computers(self.context.dir(), self.context.id()) {
                 let nodes = format!("nodes such as {}", node.full_name().escape_debug());
                 log::warn!("{}: {}", localhost::warning(&nodes), localhost::HOW_TO_ISOLATE);
             }

@@ -44,7 +44,7 @@ impl std::fmt::Display for TopicStatus {
 /// The state of one link, and the measurements of the peer at its other end.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
-pub struct Neighbour {
+pub struct LinkStatus {
     /// The address of the peer.
     pub address: String,
     /// The name in the peer's certificate.
@@ -68,7 +68,7 @@ pub struct Neighbour {
     pub silent_seconds: Option<u64>,
 }
 
-impl std::fmt::Display for Neighbour {
+impl std::fmt::Display for LinkStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if let Some(seconds) = self.silent_seconds {
             return write!(f, "no answer from {} for {seconds} s", self.address);
@@ -163,7 +163,7 @@ pub struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dds: Option<DdsStatus>,
     /// The open links.
-    pub links: Vec<Neighbour>,
+    pub links: Vec<LinkStatus>,
     /// The settings and the failed connections that keep peers out, each as a sentence.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
@@ -220,7 +220,7 @@ impl Status {
             return vec![dds.to_string()];
         }
         if self.is_connected() {
-            return self.links.iter().map(Neighbour::to_string).collect();
+            return self.links.iter().map(LinkStatus::to_string).collect();
         }
         let listens = self.listen.iter().map(|endpoint| format!("listens on {endpoint}"));
         let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));

@@ -1,7 +1,7 @@
 //! Decides which entries of the domain get a mirror on DDS.
 
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::{shown_keys, Key};
+use shoal_bridge_core::handover::{proxy_keys, Key};
 use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHashes};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
@@ -65,8 +65,8 @@ impl Exports {
         let (view, mut exports) = (&options.view, Self::default());
         let others = entries.iter().filter(|entry| entry.ctx_id != own_context);
         if !dds_sites.is_empty() {
-            exports.shown = shown_keys(others.clone());
-            exports.lossless = shown_keys(others.clone().filter(|it| it.kind == Kind::Node || is_lossless(&it.qos)));
+            exports.shown = proxy_keys(others.clone());
+            exports.lossless = proxy_keys(others.clone().filter(|it| it.kind == Kind::Node || is_lossless(&it.qos)));
         }
         exports.slots = slots_for_proxies(entries, own_context);
         let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);
@@ -95,7 +95,7 @@ impl Exports {
             if view.namespace.as_str().is_some() && endpoint.name == name {
                 exports.not_namespaced.insert(name.clone());
             }
-            exports.hashes.note(entry);
+            exports.hashes.record(entry);
             exports.hidden.remove(&gid);
             exports.wanted.push((gid, Export::Endpoint { node: node.gid, name, endpoint }));
         }

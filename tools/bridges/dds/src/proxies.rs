@@ -7,7 +7,7 @@ use crate::exports::Exports;
 use crate::imports::{Import, Imports, NodeKey};
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::{Carrier, Handover};
+use shoal_bridge_core::handover::{BridgeKind, Handover};
 use shoal_bridge_core::losses;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{now, Time};
@@ -41,7 +41,7 @@ impl Proxies {
             view,
             forwards,
             imports: Imports::default(),
-            handover: Handover::new(context, Carrier::Dds),
+            handover: Handover::new(context, BridgeKind::Dds),
             nodes: HashMap::new(),
             failed: HashSet::new(),
             left_since: HashMap::new(),

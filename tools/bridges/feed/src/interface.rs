@@ -77,7 +77,7 @@ pub trait Sink {
     /// Ends the stream as broken, unless it is already finished.
     fn mark_broken(&mut self);
     /// The remote publisher was alive `age` ago.
-    fn was_alive(&mut self, age: Duration);
+    fn assert_liveliness(&mut self, age: Duration);
     /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.
     fn behind(&self) -> Vec<(Gid, u64)>;
     /// Whether an item of the proxy's work queue is acknowledged.

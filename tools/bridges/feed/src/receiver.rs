@@ -342,9 +342,9 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// The sender reports that the publisher was alive at this time.
-    pub fn was_alive(&mut self, now: Time, at: Time) {
+    pub fn assert_liveliness(&mut self, now: Time, at: Time) {
         if let Some(sink) = &mut self.sink {
-            sink.was_alive(now - at);
+            sink.assert_liveliness(now - at);
         }
     }
 
@@ -355,7 +355,7 @@ impl<S: Sink> FeedReceiver<S> {
             return;
         }
         if let Some(sink) = &mut self.sink {
-            sink.was_alive(Duration::ZERO);
+            sink.assert_liveliness(Duration::ZERO);
         }
     }
 

@@ -24,7 +24,7 @@ use crate::routes::peer_rules::filters;
 use crate::routes::sites::Sites;
 use crate::routes::tokens;
 use shoal_bridge_core::files::left_behind;
-use shoal_bridge_core::handover::{Carrier, Handover, Key, SITE_BITS};
+use shoal_bridge_core::handover::{BridgeKind, Handover, Key, SITE_BITS};
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::losses;
@@ -165,7 +165,7 @@ impl Bridge {
             ),
             events,
             inbox,
-            handover: Handover::new(&member.context, Carrier::Zenoh),
+            handover: Handover::new(&member.context, BridgeKind::Zenoh),
             silence: SilenceDetector::default(),
             member,
             memory: MemoryQuotas::new(space, quotas.memory, quotas.message, links.rejections.clone()),

@@ -199,8 +199,8 @@ impl Sink for Proxy {
         let _ = self.local.publisher().as_proxy().mark_broken();
     }
 
-    fn was_alive(&mut self, age: Duration) {
-        self.local.was_alive(age);
+    fn assert_liveliness(&mut self, age: Duration) {
+        self.local.assert_liveliness(age);
     }
 
     fn behind(&self) -> Vec<(Gid, u64)> {

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// Zenoh may deliver a message this much later than DDS. Otherwise DDS carries the topic.
-pub const PATIENCE: Duration = Duration::from_millis(300);
+pub const ZENOH_DELAY_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How many messages a log remembers.
 pub(super) const CAPACITY: usize = 160;
@@ -25,14 +25,14 @@ const OUTDATED_NUMBERS: u32 = 1 << 30;
 
 /// A kind of bridge.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub enum Carrier {
+pub enum BridgeKind {
     /// `shoal bridge`.
     Zenoh = 0,
     /// `shoal bridge --dds`.
     Dds = 1,
 }
 
-impl Carrier {
+impl BridgeKind {
     pub(super) fn other(self) -> Self {
         match self {
             Self::Zenoh => Self::Dds,
@@ -54,7 +54,7 @@ struct Named {
     timestamp: i64,
     origin: u32,
     sequence: u32,
-    bridge: Carrier,
+    bridge: BridgeKind,
     is_history: bool,
 }
 
@@ -86,7 +86,7 @@ pub(super) struct Log {
 
 impl Log {
     /// Decides how the bridge `own` publishes a message that is at least `age` old.
-    pub(super) fn name(&mut self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Verdict {
+    pub(super) fn name(&mut self, now: Time, own: BridgeKind, message: Relayed, age: Duration) -> Verdict {
         let Relayed { origin, sequence, is_history, source_timestamp: timestamp } = message;
         self.progress[own as usize].silent_since = None;
         // With a coarse clock, two live messages of one bridge may have the same timestamp.
@@ -127,9 +127,9 @@ impl Log {
     }
 
     /// The oldest later message of the other bridge, if that bridge was still active when this message was sent.
-    fn overtaken_by(&self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Option<Named> {
+    fn overtaken_by(&self, now: Time, own: BridgeKind, message: Relayed, age: Duration) -> Option<Named> {
         let timestamp = message.source_timestamp;
-        let is_stale = !message.is_history && age > PATIENCE;
+        let is_stale = !message.is_history && age > ZENOH_DELAY_TIMEOUT;
         let is_behind = is_stale || self.last_timestamp(own.other()) > Some(timestamp);
         let is_ahead = is_behind && self.is_active(now - age, own.other());
         self.named_by(own.other()).find(|named| is_ahead && named.timestamp > timestamp)
@@ -137,7 +137,7 @@ impl Log {
 
     /// The bridge `own` has missed `count` messages before this timestamp. Returns how many of them the other bridge has
     /// published or counted as lost. The caller counts the rest.
-    pub(super) fn discount_losses(&mut self, own: Carrier, count: u64, before: i64) -> u64 {
+    pub(super) fn discount_losses(&mut self, own: BridgeKind, count: u64, before: i64) -> u64 {
         let later = self.named_by(own.other()).filter(|named| named.timestamp >= before).count() as u64;
         let behind = &mut self.progress[own as usize].behind;
         let discounted = count.min(behind.saturating_sub(later));
@@ -148,23 +148,23 @@ impl Log {
     }
 
     /// Whether a bridge has got this message or a later one.
-    pub(super) fn has_passed(&self, bridge: Carrier, timestamp: i64) -> bool {
+    pub(super) fn has_passed(&self, bridge: BridgeKind, timestamp: i64) -> bool {
         self.last_timestamp(bridge) >= Some(timestamp) || self.messages.iter().any(|it| it.timestamp == timestamp)
     }
 
     /// Whether only the other bridge gets messages.
-    pub(super) fn is_silent(&self, now: Time, bridge: Carrier) -> bool {
+    pub(super) fn is_silent(&self, now: Time, bridge: BridgeKind) -> bool {
         let since = self.progress[bridge as usize].silent_since;
-        since.is_some_and(|since| now - since > PATIENCE) && self.is_active(now, bridge.other())
+        since.is_some_and(|since| now - since > ZENOH_DELAY_TIMEOUT) && self.is_active(now, bridge.other())
     }
 
-    fn is_active(&self, now: Time, bridge: Carrier) -> bool {
+    fn is_active(&self, now: Time, bridge: BridgeKind) -> bool {
         self.progress[bridge as usize].named_at.is_some_and(|at| now - at < ACTIVE_FOR)
     }
 
     /// `None` also if the node has several publishers of the topic, whose messages have no common order. Their origins
     /// alternate. One publisher has a new origin each time that DDS begins to carry it.
-    fn last_timestamp(&self, bridge: Carrier) -> Option<i64> {
+    fn last_timestamp(&self, bridge: BridgeKind) -> Option<i64> {
         let mut origins: Vec<u32> = self.named_by(bridge).map(|named| named.origin).collect();
         origins.dedup();
         origins.sort_unstable();
@@ -174,7 +174,7 @@ impl Log {
         Some(self.named_by(bridge).next_back()?.timestamp)
     }
 
-    fn named_by(&self, bridge: Carrier) -> impl DoubleEndedIterator<Item = Named> + '_ {
+    fn named_by(&self, bridge: BridgeKind) -> impl DoubleEndedIterator<Item = Named> + '_ {
         self.messages.iter().copied().filter(move |named| named.bridge == bridge)
     }
 }
@@ -182,7 +182,7 @@ impl Log {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Carrier::{Dds, Zenoh};
+    use BridgeKind::{Dds, Zenoh};
 
     const FRESH: Duration = Duration::ZERO;
 
@@ -200,7 +200,7 @@ mod tests {
 
     impl Robot {
         /// A message's timestamp is its number on Zenoh. On DDS, the number is 1,000 higher.
-        fn receive(&mut self, bridge: Carrier, timestamps: impl IntoIterator<Item = i64>, is_history: bool) {
+        fn receive(&mut self, bridge: BridgeKind, timestamps: impl IntoIterator<Item = i64>, is_history: bool) {
             for timestamp in timestamps {
                 let origin = bridge as u32;
                 let sequence = timestamp as u32 + 1000 * origin;
@@ -221,7 +221,7 @@ mod tests {
             }
         }
 
-        fn miss(&mut self, bridge: Carrier, count: u64, before: i64) {
+        fn miss(&mut self, bridge: BridgeKind, count: u64, before: i64) {
             self.lost += count - self.log.discount_losses(bridge, count, before);
         }
     }
@@ -264,7 +264,7 @@ mod tests {
         let mut now = Time::default();
         // In the last outage, the origins alternate as those of two publishers do.
         for (outage, origin, length) in
-            [(1, 1, 2 * ACTIVE_FOR), (2, 2, PATIENCE), (3, 3, 2 * ACTIVE_FOR), (4, 2, ACTIVE_FOR)]
+            [(1, 1, 2 * ACTIVE_FOR), (2, 2, ZENOH_DELAY_TIMEOUT), (3, 3, 2 * ACTIVE_FOR), (4, 2, ACTIVE_FOR)]
         {
             log.name(now, Dds, message(origin, 10 * outage + 1), FRESH);
             now = now + length;
@@ -325,8 +325,11 @@ mod tests {
         let mut robot = Robot::default();
         robot.receive(Dds, [1], false);
         let is_silent = |robot: &Robot, later| robot.log.is_silent(Time::default() + later, Zenoh);
-        assert_eq!([PATIENCE, 2 * PATIENCE, ACTIVE_FOR].map(|later| is_silent(&robot, later)), [false, true, false]);
+        assert_eq!(
+            [ZENOH_DELAY_TIMEOUT, 2 * ZENOH_DELAY_TIMEOUT, ACTIVE_FOR].map(|later| is_silent(&robot, later)),
+            [false, true, false]
+        );
         robot.receive(Zenoh, [1], false);
-        assert!(!is_silent(&robot, 2 * PATIENCE));
+        assert!(!is_silent(&robot, 2 * ZENOH_DELAY_TIMEOUT));
     }
 }

@@ -111,7 +111,7 @@ impl Logs {
 
 #[cfg(test)]
 mod tests {
-    use super::super::log::{Carrier, CAPACITY};
+    use super::super::log::{BridgeKind, CAPACITY};
     use super::*;
     use shoal_rmw::tools::Relayed;
     use shoal_test_fixtures::{context, domain};
@@ -123,7 +123,7 @@ mod tests {
 
     fn name(logs: &Logs, now: u64, key: u64, source_timestamp: i64) {
         let message = Relayed { origin: u32::MAX, sequence: u32::MAX, is_history: false, source_timestamp };
-        logs.change(Time(now), key, |log| log.name(Time(now), Carrier::Zenoh, message, Duration::ZERO));
+        logs.change(Time(now), key, |log| log.name(Time(now), BridgeKind::Zenoh, message, Duration::ZERO));
     }
 
     #[test]
@@ -132,7 +132,7 @@ mod tests {
         for timestamp in i64::MAX - 2 * CAPACITY as i64..=i64::MAX {
             name(&one, u64::MAX, 7, timestamp);
         }
-        assert!(other.read(7).has_passed(Carrier::Zenoh, i64::MAX));
+        assert!(other.read(7).has_passed(BridgeKind::Zenoh, i64::MAX));
     }
 
     #[test]
@@ -142,7 +142,7 @@ mod tests {
         for key in &keys {
             name(&one, *key, *key, 5);
         }
-        let known = keys.iter().filter(|key| other.read(**key).has_passed(Carrier::Zenoh, 5));
+        let known = keys.iter().filter(|key| other.read(**key).has_passed(BridgeKind::Zenoh, 5));
         assert!(known.eq(&keys[1..]));
     }
 
@@ -151,7 +151,7 @@ mod tests {
         let [one, stopped] = two_bridges();
         let _lock = stopped.lock(&mut false).expect("the lock is free");
         name(&one, 1, 7, 5);
-        assert!(one.read(7).has_passed(Carrier::Zenoh, 5));
+        assert!(one.read(7).has_passed(BridgeKind::Zenoh, 5));
         assert!(one.has_warned.load(Ordering::Relaxed));
     }
 

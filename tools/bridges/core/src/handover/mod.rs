@@ -11,7 +11,7 @@
 mod log;
 mod logs;
 
-pub use self::log::{Carrier, PATIENCE};
+pub use self::log::{BridgeKind, ZENOH_DELAY_TIMEOUT};
 
 use self::log::{Verdict, CAPACITY};
 use crate::files;
@@ -54,7 +54,7 @@ pub fn site_key(site: Site) -> Key {
 }
 
 /// The keys of the proxies among these entries.
-pub fn shown_keys<'a>(entries: impl Iterator<Item = &'a Detail> + Clone) -> HashSet<Key> {
+pub fn proxy_keys<'a>(entries: impl Iterator<Item = &'a Detail> + Clone) -> HashSet<Key> {
     let nodes = entries.clone().filter(|entry| entry.kind == Kind::Node);
     let describe = |node: &Detail| Some((node.slot, (remote_identity(node)?, node.full_name())));
     let nodes: HashMap<_, _> = nodes.filter_map(describe).collect();
@@ -70,7 +70,7 @@ pub fn shown_keys<'a>(entries: impl Iterator<Item = &'a Detail> + Clone) -> Hash
 /// One bridge's part in the handovers.
 pub struct Handover {
     context: Arc<Context>,
-    own: Carrier,
+    own: BridgeKind,
     /// `None`: there was no room for the file.
     logs: Option<Arc<Logs>>,
     /// The index and the ID of the context of each bridge of the other kind.
@@ -82,7 +82,7 @@ pub struct Handover {
 
 impl Handover {
     /// `context` is that of the bridge.
-    pub fn new(context: &Arc<Context>, own: Carrier) -> Self {
+    pub fn new(context: &Arc<Context>, own: BridgeKind) -> Self {
         let logs = match files::open_or_create(context, FILE) {
             Ok((file, _)) => Some(Arc::new(Logs::new(file))),
             Err(reason) => {
@@ -96,7 +96,7 @@ impl Handover {
     /// Finds the bridges of the other kind in the graph.
     pub fn follow(&mut self, entries: &[Detail]) {
         let is_other =
-            |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != (self.own == Carrier::Zenoh);
+            |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != (self.own == BridgeKind::Zenoh);
         self.others = entries.iter().filter(is_other).map(|node| (node.ctx, node.ctx_id)).collect();
         if self.has_others() {
             self.shared_until.store(u64::MAX, Ordering::Relaxed);
@@ -163,7 +163,7 @@ impl Handover {
 pub struct MessageNames {
     logs: Arc<Logs>,
     publisher: Key,
-    own: Carrier,
+    own: BridgeKind,
     shared_until: Arc<AtomicU64>,
     is_latched: bool,
     has_warned: bool,
@@ -216,7 +216,7 @@ mod tests {
         let domain = domain();
         let (own, other) = (context(domain), context(domain));
         let node = Node::new_remote(&other, ZENOH_NODE, "/", 1).expect("a node");
-        let mut dds = Handover::new(&own, Carrier::Dds);
+        let mut dds = Handover::new(&own, BridgeKind::Dds);
         dds.follow(&graph::entries(&own).expect("the graph"));
         assert_eq!(dds.silent_sites(), None);
         drop((node, other));
@@ -228,7 +228,7 @@ mod tests {
         let context = context(domain());
         let nodes =
             [ZENOH_NODE, crate::member::DDS_NODE].map(|name| Node::new_remote(&context, name, "/", 1).expect("a node"));
-        let [mut zenoh, mut dds] = [Carrier::Zenoh, Carrier::Dds].map(|own| Handover::new(&context, own));
+        let [mut zenoh, mut dds] = [BridgeKind::Zenoh, BridgeKind::Dds].map(|own| Handover::new(&context, own));
         let entries = || graph::entries(&context).expect("the graph");
         zenoh.follow(&entries());
         dds.follow(&entries());

@@ -26,7 +26,7 @@ pub struct TypeHashes(HashMap<(String, String), TypeHash>);
 
 impl TypeHashes {
     /// Records a local endpoint. If the endpoints of a topic or service disagree, the first one counts.
-    pub fn note(&mut self, local: &Detail) {
+    pub fn record(&mut self, local: &Detail) {
         if local.type_hash.is_known() {
             self.0.entry((local.name.clone(), local.type_name.clone())).or_insert(local.type_hash);
         }

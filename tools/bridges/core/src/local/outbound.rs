@@ -106,8 +106,8 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
     }
 
     /// Whether a [`poll`](Self::poll) would find something.
-    pub fn has_news(&self) -> bool {
-        self.relays.values().any(Relay::has_news)
+    pub fn has_changes(&self) -> bool {
+        self.relays.values().any(Relay::has_changes)
     }
 
     /// Reads the progress of the local publishers. Calls `on_match` for each new pair of a subscription and a
@@ -117,7 +117,7 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
     /// The context was shut down.
     pub fn poll(&mut self, mut on_match: impl FnMut(Id, &Relay, &mut T)) -> Result<bool> {
         let mut polled = Vec::new();
-        for (reader, relay) in self.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
+        for (reader, relay) in self.relays.iter_mut().filter(|(_, relay)| relay.has_changes()) {
             let lost_before = *self.lost_before.entry(*reader).or_insert(self.reported);
             polled.extend(relay.poll()?.into_iter().map(|progress| (*reader, progress)));
             self.lost = self.lost.max(lost_before + relay.lost());

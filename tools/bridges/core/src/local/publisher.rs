@@ -334,9 +334,9 @@ impl ProxyPublisher {
     }
 
     /// Records that the remote publisher was alive `age` ago.
-    pub fn was_alive(&self, age: Duration) {
+    pub fn assert_liveliness(&self, age: Duration) {
         // This fails only after the bridge has left the domain.
-        let _ = self.publisher.as_proxy().was_alive(age);
+        let _ = self.publisher.as_proxy().assert_liveliness(age);
     }
 
     /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.

@@ -83,7 +83,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             return warn_of_no_response(&(self.name_of)(&call.group), reason);
         }
         self.services.reopen(call);
-        self.note_change(now);
+        self.record_change(now);
     }
 
     /// Works like [`ProxyServices::add`], and opens the calls that have waited for the group.
@@ -105,7 +105,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             self.progress.adding_since = Some(created);
             self.write();
         }
-        self.note_change(now);
+        self.record_change(now);
         let point = self.inherited.take_group(group);
         let may_be_awaited = matches!(action::service_of(group), Some(GET_RESULT | CANCEL_GOAL));
         if self.services.forwarder(group).is_some() || point.is_none() && !may_be_awaited {
@@ -143,7 +143,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
         }
         if self.services.forwarder(group).is_none() {
             self.progress.offered.remove(&group_id(group));
-            self.note_change(now);
+            self.record_change(now);
         }
         closed
     }
@@ -155,12 +155,12 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             return false;
         }
         self.progress.taken.extend(taken);
-        self.note_change(now);
+        self.record_change(now);
         true
     }
 
     /// Records that the checkpoint is outdated.
-    pub fn note_change(&mut self, now: Time) {
+    pub fn record_change(&mut self, now: Time) {
         self.save_at.get_or_insert(now + SAVE_DELAY);
     }
 

@@ -361,7 +361,7 @@ fn the_bridges_of_a_domain_share_one_limit_on_slots() {
 
     let mut hashes = TypeHashes::default();
     for entry in &entries {
-        hashes.note(entry);
+        hashes.record(entry);
     }
     assert_eq!(hashes.get("/t", &bytes_type().name), Some(bytes_type().hash));
     assert_eq!(hashes.get("/other", &bytes_type().name), None);

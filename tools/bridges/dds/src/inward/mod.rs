@@ -303,7 +303,7 @@ impl Inward {
             let Some(proxy) = topic.proxies.get_mut(writer) else { return };
             if counts.map_or(qos.liveliness == Liveliness::Automatic, |it| it.alive > 0 && it.not_alive == 0) {
                 // DDS has already waited for one lease when it reports a loss, so the proxy gets only half a lease more.
-                proxy.local.was_alive(lease / 2);
+                proxy.local.assert_liveliness(lease / 2);
             } else if counts.is_some_and(|counts| counts.alive > 0) {
                 proxy.report(now, Warning::SharedLiveliness);
             } else if counts.is_none() && !proxy.primary_readers.is_empty() {

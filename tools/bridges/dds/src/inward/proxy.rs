@@ -335,7 +335,7 @@ impl Proxy {
             let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
             self.make_room(now, Some(message.0.len()));
             // After a failure, these subscriptions get the reliable primary reader's copy.
-            let _ = self.local.publish(now, &message.outgoing(Some(relayed.ahead())));
+            let _ = self.local.publish(now, &message.outgoing(Some(relayed.as_early_copy())));
         }
     }
 

@@ -4,7 +4,7 @@ use super::primary_readers::is_latched;
 use super::proxy::Proxy;
 use crate::entity::{Guid, Ignored, SampleInfo};
 use crate::payload::Payload;
-use shoal_bridge_core::handover::{Key, OVERLAP, PATIENCE};
+use shoal_bridge_core::handover::{Key, OVERLAP, ZENOH_DELAY_TIMEOUT};
 use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
@@ -179,7 +179,7 @@ impl Topic {
         self.take_early(|EarlyMessage { info, .. }| {
             waiting.get(&info.writer).is_some_and(|undelivered| !undelivered.contains(&info.source_timestamp))
         });
-        let overdue = self.early.iter().filter(|early| now - early.arrived > PATIENCE);
+        let overdue = self.early.iter().filter(|early| now - early.arrived > ZENOH_DELAY_TIMEOUT);
         overdue.map(|early| early.info.writer).filter(|writer| waiting.contains_key(writer)).collect()
     }
 

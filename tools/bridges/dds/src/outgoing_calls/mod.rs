@@ -290,7 +290,7 @@ impl OutgoingCalls {
     }
 
     fn refuse_response(&mut self, now: Time, call: CallId, length: usize) {
-        self.open.note_change(now);
+        self.open.record_change(now);
         let Some(call) = self.open.services.close(call) else { return };
         warn_of_no_response(&call.group, "the response exceeds the quota 'message'");
         if let Some(service) = self.service(&call.group) {
@@ -304,7 +304,7 @@ impl OutgoingCalls {
     }
 
     fn respond(&mut self, now: Time, call: CallId, response: Payload) {
-        self.open.note_change(now);
+        self.open.record_change(now);
         if !self.deliver(call, &response) {
             if self.undelivered.is_empty() {
                 log::warn!("shared memory is full, so a response from DDS waits until there is room");

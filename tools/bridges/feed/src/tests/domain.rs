@@ -194,7 +194,7 @@ impl Sink for Proxy {
         self.subscription.borrow_mut().end.get_or_insert(false);
     }
 
-    fn was_alive(&mut self, _: Duration) {}
+    fn assert_liveliness(&mut self, _: Duration) {}
 
     fn behind(&self) -> Vec<(Gid, u64)> {
         Vec::new()

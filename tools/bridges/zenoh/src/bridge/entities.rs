@@ -259,7 +259,7 @@ impl Bridge {
             if !self.network.pending.contains(key) {
                 log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
             }
-            let may_succeed_later = matches!(&reason, Error::Domain(reason) if reason.is_out_of_room());
+            let may_succeed_later = matches!(&reason, Error::Domain(reason) if reason.is_out_of_resources());
             if may_succeed_later && !self.network.absent.contains_key(key) {
                 self.network.pending.insert(key.to_owned());
             }

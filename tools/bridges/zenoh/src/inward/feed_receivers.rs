@@ -77,7 +77,7 @@ fn receive(all: &Feeds, watermarks: &Mutex<Watermarks>, inbox: &Inbox, sample: &
                 inbox.send(Event::Received(frame.feed));
             }
         }
-        (FrameBody::Alive(at), Some(feed)) => feed.lock().receiver.was_alive(now(), *at),
+        (FrameBody::Alive(at), Some(feed)) => feed.lock().receiver.assert_liveliness(now(), *at),
         _ => inbox.send(Event::Frame(frame)),
     }
 }

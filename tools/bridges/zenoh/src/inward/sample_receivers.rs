@@ -62,7 +62,7 @@ impl SampleReceivers {
     /// Renews the liveliness of a publisher whose Zenoh liveliness token is still present.
     pub(crate) fn on_token_present(&mut self, key: &str, gid: &Gid) {
         if let Some(target) = self.topics.get_mut(key).and_then(|topic| topic.publishers.get_mut(gid)) {
-            target.proxy.lock().was_alive(Duration::ZERO);
+            target.proxy.lock().assert_liveliness(Duration::ZERO);
         }
     }
 

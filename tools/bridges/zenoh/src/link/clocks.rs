@@ -7,7 +7,7 @@
 use crate::error::{link, Result};
 use crate::gateway::links::Links;
 use parking_lot::Mutex;
-use shoal_bridge_core::status::Neighbour;
+use shoal_bridge_core::status::LinkStatus;
 use shoal_bridge_core::time::wall;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const MAX_SKEW_SECONDS: f64 = 0.5;
 
 #[derive(Default)]
 struct Measured {
-    neighbour: Neighbour,
+    neighbour: LinkStatus,
     asked: Option<Instant>,
     /// The bridge has already warned that the clocks differ.
     has_warned: bool,
@@ -63,7 +63,7 @@ impl Clocks {
     }
 
     /// Returns the latest measurements of each link, and starts the measurements that are due.
-    pub(crate) fn measure(&mut self, session: &Session, links: &Links) -> Vec<Neighbour> {
+    pub(crate) fn measure(&mut self, session: &Session, links: &Links) -> Vec<LinkStatus> {
         let (before, mut all) = (std::mem::take(&mut self.0), Vec::new());
         for link in links.all() {
             let known = || before.get(&link.session).cloned().unwrap_or_default();
@@ -77,7 +77,7 @@ impl Clocks {
             let busy = link.reading().filter(|reading| reading.was_busy);
             let limit = busy.map(|reading| format!("messages wait for this link. {reading}"));
             let silent_seconds = Some(link.silence().as_secs()).filter(|seconds| *seconds > 0);
-            all.push(Neighbour {
+            all.push(LinkStatus {
                 certificate,
                 datagrams,
                 limit,

@@ -168,7 +168,7 @@ impl OutgoingCalls {
             self.open.services.close(call);
             self.attempts.forget(call);
             self.orphans.remove(&call);
-            self.open.note_change(now);
+            self.open.record_change(now);
         } else {
             self.attempts.record_failure(now, call, number);
         }

@@ -130,7 +130,7 @@ impl Route {
 
     /// Whether no message waits to be read, or to be sent to `rmw_zenoh_cpp`.
     pub(super) fn is_drained(&self) -> bool {
-        !self.outbound.has_news() && !self.outbound.publications.values().any(Publication::is_held_up)
+        !self.outbound.has_changes() && !self.outbound.publications.values().any(Publication::is_held_up)
     }
 
     pub(super) fn progress(&self) -> RouteProgress {

@@ -106,7 +106,7 @@ impl Exports {
                 self.not_namespaced.insert(entity.name.clone());
             }
             if self.meets_humble {
-                self.hashes.note(entity);
+                self.hashes.record(entity);
             }
         }
     }

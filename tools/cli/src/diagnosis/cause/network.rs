@@ -35,7 +35,11 @@ pub fn problems(host: &Host, domain_id: &str) -> Vec<Finding> {
 /// A note on the nodes that are limited to localhost, if a bridge passes their messages on.
 pub fn limited_nodes(domain: &Domain) -> Option<Finding> {
     let is_bridge = |node: &&Detail| [DDS_NODE, ZENOH_NODE].contains(&&*node.name);
-    domain.snapshot.nodes().filter(is_bridge).find(|bridge| localhost::reaches_out(domain.dir(), bridge.ctx_id))?;
+    domain
+        .snapshot
+        .nodes()
+        .filter(is_bridge)
+        .find(|bridge| localhost::reaches_other_computers(domain.dir(), bridge.ctx_id))?;
     let nodes = distinct(domain.snapshot.nodes().filter(|node| localhost::is_limited(node)).map(full_name));
     let finding = note(localhost::warning(&list(&nodes)), localhost::HOW_TO_ISOLATE).cause(Cause::Bridge);
     (!nodes.is_empty()).then(|| finding.of(nodes))

@@ -1,7 +1,7 @@
 //! Formats the status that the bridges of a domain report.
 
 use crate::format::{bytes, rate};
-use shoal_bridge_core::status::{Neighbour, Status};
+use shoal_bridge_core::status::{LinkStatus, Status};
 
 /// One line with the byte rates of a bridge, and its links.
 pub fn summary(status: &Status) -> String {
@@ -17,7 +17,7 @@ pub fn summary(status: &Status) -> String {
     format!("bridge: {}/s out, {}/s in, {peers}", total("out"), total("in"))
 }
 
-fn link(neighbour: &Neighbour) -> String {
+fn link(neighbour: &LinkStatus) -> String {
     let trip = neighbour.round_trip_seconds.map(|trip| format!(" ({:.1} ms)", trip * 1e3)).unwrap_or_default();
     format!("{}{trip}", neighbour.address.escape_debug())
 }
@@ -47,7 +47,7 @@ mod tests {
             let traffic = Traffic { messages: 20, bytes: 300, dropped, unknown: 0 };
             TopicStatus { name: "/t".into(), direction: "out".into(), traffic: Traffic::default(), per_second: traffic }
         };
-        let link = Neighbour { address: "tcp/a:1".into(), round_trip_seconds: Some(0.0123), ..Neighbour::default() };
+        let link = LinkStatus { address: "tcp/a:1".into(), round_trip_seconds: Some(0.0123), ..LinkStatus::default() };
         let status = Status { links: vec![link], topics: vec![topic(0), topic(25)], ..Status::default() };
         assert_eq!(summary(&status), "bridge: 600B/s out, 0B/s in, tcp/a:1 (12.3 ms)");
         let text =
