@@ -41,7 +41,7 @@ fn a_message_that_only_the_journal_has_comes_once_with_the_next_publisher() {
         victim.expect("sent");
         victim.tell("on");
         victim.dies();
-        scene.look_for_the_dead();
+        scene.sweep_dead_processes();
         let numbers = |subscription| {
             std::iter::from_fn(move || take(subscription)).map(|(body, info)| (info.publication_sequence, body))
         };
