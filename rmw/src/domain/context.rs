@@ -1,5 +1,6 @@
-//! Contexts: a context is one membership of one domain. A domain is the set of processes that share a `ROS_DOMAIN_ID`,
-//! and its registry is the shared file that lists their contexts, nodes and endpoints, each in a slot.
+//! The context: one membership of a process in a domain. It owns all that its nodes and endpoints share: the registry,
+//! its own shared memory, the mappings of its peers, the configuration and the callbacks. This file has joining and
+//! shutdown, the checks that a context is still usable, and access to those shared parts.
 //!
 //! [`Context::new`] is in `waiting/notify/notifier.rs`, because it also creates the notifier, which is in a higher
 //! layer.
@@ -50,9 +51,9 @@ pub struct ContextOptions {
 }
 
 /// A membership of one domain: owns shared-memory segments and a slot in the registry. Each entity keeps its context
-/// alive, and the context leaves the domain when it is dropped. So no call can reach a slot that has another owner.
+/// alive, and the context leaves the domain when it is dropped. An entity can therefore never access its registry slot
+/// after the slot has been reused.
 pub struct Context {
-    /// The options with which the context has joined the registry.
     join_options: JoinOptions,
     is_limited_to_localhost: bool,
     has_had_node: AtomicBool,
@@ -62,15 +63,15 @@ pub struct Context {
     pinned: PinnedMemory,
     callbacks: Arc<dyn Callbacks>,
     gate: Arc<Gate>,
-    /// Raised when waits may no longer skip one of the readers.
-    reader_revision: Revision,
+    /// Incremented to invalidate the [wait caches](crate::WaitCache). See [`cache_revision`](Self::cache_revision).
+    wait_cache_revision: Revision,
     next_endpoint: AtomicU32,
     /// Shows other users which domain this context is in, until the context leaves.
     _advertisement: Option<Advertisement>,
-    /// When a shutdown ends the waits, in ns of CLOCK_MONOTONIC. 0: there was no shutdown.
-    end_of_waits: AtomicU64,
+    /// The deadline that a shutdown has set for all waits, in ns of CLOCK_MONOTONIC. 0 before the shutdown.
+    shutdown_deadline: AtomicU64,
     has_awaited_endpoints: AtomicBool,
-    closed: Arc<ClosedWriters>,
+    closed_writers: Arc<ClosedWriters>,
     reclaim_state: ReclaimState,
     loss_log: LossLog,
     config: Config,
@@ -110,7 +111,7 @@ impl Context {
         let journal_scope = JournalScope { access, domain: domain_of_journals(options.domain_id, options.discovery) };
         let join = JoinOptions { root, access, domain, enclave: options.enclave };
         let registry = Registry::join(&join)?;
-        // Without a timeline, `shoal` only reports that the time of this context's callbacks is not known.
+        // The timeline is optional: without its file, `shoal` reports this context's callback times as unknown.
         let _ = registry.timeline().create_file(registry.dir(), registry.context_id());
         if options.discovery == Discovery::Off {
             // A domain with discovery off has a random name, and only one process ever joins it. If that process was
@@ -118,7 +119,9 @@ impl Context {
             registry.clear_deserted(&join, &private_prefix(options.domain_id));
         } else {
             registry.start_keeper();
-            // No beacon shows the survivors of older releases.
+            // If this context has created the domain, the files of running nodes may have been removed or hidden. Nodes
+            // of older releases hold no beacon, so only a search of `/proc` finds them. Search only if another sign of
+            // such nodes exists.
             let may_have_survivors = || {
                 other_shm::has_or_had_own_shm(&join.root, options.domain_id as u64) || is_chosen_mount_point(&join.root)
             };
@@ -134,10 +137,10 @@ impl Context {
             peers: Arc::new(Peers::of_member(&registry)),
             read_ahead,
             pinned: PinnedMemory::new(),
-            closed: ClosedWriters::new(registry.clone(), arena.clone()),
+            closed_writers: ClosedWriters::new(registry.clone(), arena.clone()),
             loss_log: LossLog::default(),
             arena,
-            reader_revision: Revision::new(registry.context_id()),
+            wait_cache_revision: Revision::new(registry.context_id()),
             registry,
             join_options: join,
             is_limited_to_localhost: options.discovery == Discovery::Localhost,
@@ -146,7 +149,7 @@ impl Context {
             gate,
             next_endpoint: AtomicU32::new(1),
             _advertisement: advertisement.flatten(),
-            end_of_waits: AtomicU64::new(0),
+            shutdown_deadline: AtomicU64::new(0),
             has_awaited_endpoints: AtomicBool::new(false),
             reclaim_state: ReclaimState::default(),
             config,
@@ -155,8 +158,8 @@ impl Context {
         }))
     }
 
-    /// Ends the waits, and makes later calls fail with [`Error::ShutDown`]. The entities stay in the graph until they
-    /// are dropped, but no data writer waits for them. If the process ends before that, they count as deleted.
+    /// Wakes all waits, and makes later calls fail with [`Error::ShutDown`]. The entities stay in the graph until they
+    /// are dropped, but no data writer waits for them. If the process exits first, they count as deleted.
     /// Async-signal-safe.
     ///
     /// # Errors
@@ -165,16 +168,16 @@ impl Context {
         self.shutdown_ending_waits_at(Deadline::now())
     }
 
-    /// Works like [`shutdown`](Self::shutdown), but the waits go on until `end`, unless their own time is over before.
+    /// Works like [`shutdown`](Self::shutdown), but waits continue until `end`, unless they time out earlier.
     ///
     /// # Errors
     /// As [`shutdown`](Self::shutdown).
     pub fn shutdown_ending_waits_at(&self, end: Deadline) -> Result<()> {
         self.check_not_forked()?;
         self.registry.record_shutdown();
-        self.end_of_waits.store(end.nanos().max(1), Ordering::Relaxed);
+        self.shutdown_deadline.store(end.nanos().max(1), Ordering::Relaxed);
         self.callbacks.mute();
-        self.reader_revision.raise();
+        self.wait_cache_revision.raise();
         self.registry.doorbell().wake();
         Ok(())
     }
@@ -197,13 +200,13 @@ impl Context {
     /// Whether [`shutdown`](Self::shutdown) was called.
     #[inline]
     pub fn is_shut_down(&self) -> bool {
-        self.end_of_waits().is_some()
+        self.shutdown_deadline().is_some()
     }
 
-    /// When the shutdown ends the waits. `None`: there was no shutdown.
+    /// The deadline that a shutdown has set for all waits. `None` before the shutdown.
     #[inline]
-    pub(crate) fn end_of_waits(&self) -> Option<Deadline> {
-        let end = self.end_of_waits.load(Ordering::Relaxed);
+    pub(crate) fn shutdown_deadline(&self) -> Option<Deadline> {
+        let end = self.shutdown_deadline.load(Ordering::Relaxed);
         (end != 0).then(|| Deadline::at(end))
     }
 
@@ -212,8 +215,8 @@ impl Context {
         self.loss_log.flush();
     }
 
-    /// Whether an endpoint has had a stream, a work queue or a journal. Other processes wait for such an endpoint to
-    /// end, so drop it soon after the shutdown.
+    /// Whether an endpoint has had a stream, a work queue or a journal. Other processes wait until such an endpoint is
+    /// destroyed, so drop it soon after the shutdown.
     pub fn has_awaited_endpoints(&self) -> bool {
         self.has_awaited_endpoints.load(Ordering::Relaxed)
     }
@@ -222,8 +225,9 @@ impl Context {
         self.has_awaited_endpoints.store(true, Ordering::Relaxed);
     }
 
-    /// Shuts the context down, and hides its entities at once. Publishers of release 0.4.0 and older can see only from
-    /// that whether the process of a remote reader has ended, and so whether to keep samples for its successor.
+    /// Shuts the context down, and removes its entities from the graph at once. Bridges need this for publishers up to
+    /// release 0.4.0: only the disappearance of a proxy tells them that its bridge has exited, so that they keep
+    /// samples for the next bridge.
     ///
     /// # Errors
     /// As [`shutdown`](Self::shutdown).
@@ -260,7 +264,6 @@ impl Context {
         self.registry.is_forked()
     }
 
-    /// Refuses calls in a forked child.
     pub(crate) fn check_not_forked(&self) -> Result<()> {
         if self.registry.is_forked() {
             return Err(Error::Forked);
@@ -298,7 +301,7 @@ impl Context {
         self.check_intact()
     }
 
-    /// Fails in a forked child, and if the registry file has lost pages: the context then no longer sees the others.
+    /// Fails in a forked child, and if the registry file has lost pages: the context then no longer sees its peers.
     pub(crate) fn check_intact(&self) -> Result<()> {
         self.check_not_forked()?;
         if !self.registry.is_whole() {
@@ -307,8 +310,8 @@ impl Context {
         Ok(())
     }
 
-    /// Locks an endpoint for a send or take, after a [`check`](Self::check). In a forked child, a lock that another
-    /// thread of the parent held at the fork is never released.
+    /// Locks an endpoint for a send or take, after a [`check`](Self::check). The check comes first because locking
+    /// could deadlock in a forked child, if another thread of the parent held the lock at the fork.
     #[inline(always)]
     pub(crate) fn lock_to_run<'a, T: Invalidate>(&self, endpoint: &'a EndpointLock<T>) -> Result<MutexGuard<'a, T>> {
         self.check()?;
@@ -339,7 +342,8 @@ impl Context {
         notes::read_demands(self.dir())
     }
 
-    /// Adds to the domain's counter `index`, wrapping around, and returns the new value.
+    /// Implements `shoal_tick`: adds to the domain's shared counter `index`, wrapping around, and returns the new
+    /// value.
     ///
     /// # Errors
     /// There is no such counter, or the context was shut down or belongs to a parent process.
@@ -348,7 +352,7 @@ impl Context {
         self.registry().counters().tick(index, inc).ok_or_else(|| no_counter(index))
     }
 
-    /// Sets the domain's counter `index`, and returns the value before.
+    /// Implements `shoal_tock`: sets the domain's shared counter `index`, and returns the previous value.
     ///
     /// # Errors
     /// The same as for [`tick`](Self::tick).
@@ -364,11 +368,11 @@ impl Context {
 
     /// A reclaimer that can free `size` bytes, for a call that may find the file system full.
     pub(crate) fn reclaimer_for(&self, size: u64) -> Reclaimer<'_> {
-        Reclaimer::new(&self.registry, &self.peers, &self.closed, &self.join_options, &self.reclaim_state, size)
+        Reclaimer::new(&self.registry, &self.peers, &self.closed_writers, &self.join_options, &self.reclaim_state, size)
     }
 
-    /// Frees what no reader needs: the memory of ended processes and endpoints, and the large blocks of all contexts
-    /// that were not used for this long.
+    /// Frees what no reader needs: the memory of dead processes and destroyed endpoints, and the large blocks of any
+    /// context that have been idle for `unused_for`.
     pub fn free_unneeded_memory(&self, unused_for: Duration) {
         if self.is_usable() {
             let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
@@ -429,25 +433,25 @@ impl Context {
         &self.callbacks
     }
 
-    /// The gate at which this context's threads wait for their turn in a lock-step run, which lets one thread of the
-    /// domain work at a time. `None` outside such a run.
+    /// The gate at which this context's threads wait for their turn in a lock-step run. `None` outside such a run.
     #[inline]
     pub(crate) fn gate(&self) -> Option<&Gate> {
         (self.registry.turns().is_in_lock_step() && !self.is_shut_down()).then_some(&*self.gate)
     }
 
-    /// The revision of the [caches](crate::WaitCache) of waits. It grows when a reader needs more than marks, at the
-    /// shutdown, and when a context leaves whose memory the readers have to unmap.
+    /// A [wait cache](crate::WaitCache) is valid while this number stays the same. It grows when a reader starts to
+    /// need polling, at the shutdown, and when another context leaves, whose memory the readers must then unmap.
     #[inline]
     pub(crate) fn cache_revision(&self) -> u64 {
-        self.reader_revision.get().wrapping_add(self.registry.graph().departures())
+        self.wait_cache_revision.get().wrapping_add(self.registry.graph().departures())
     }
 
-    /// Sets a flag of a reader for which waits have to check the reader without a mark. Returns whether it was clear.
+    /// A wait normally skips readers without an unread mark. This sets `flag`, which makes waits poll its reader
+    /// anyway, and invalidates the wait caches. Returns whether the flag was clear.
     pub(crate) fn set_reason_to_poll(&self, flag: &AtomicBool) -> bool {
         let is_new = !flag.swap(true, Ordering::Relaxed);
         if is_new {
-            self.reader_revision.raise();
+            self.wait_cache_revision.raise();
         }
         is_new
     }
@@ -460,8 +464,8 @@ impl Context {
         self.gate.step_state(&self.registry)
     }
 
-    /// Records for later lock-step runs which threads are older than the context's nodes. For the first node, warns if
-    /// a bridge ignores its limit to localhost.
+    /// Called for each new node. At the first node, records the existing threads, so that a lock-step run can tell
+    /// ROS's log thread from the user's threads, and warns if a bridge ignores this context's limit to localhost.
     pub(crate) fn on_node_created(&self, name: &str) {
         self.gate.on_node_created();
         if self.is_limited_to_localhost && !self.has_had_node.swap(true, Ordering::Relaxed) {
@@ -501,18 +505,17 @@ impl Context {
         self.next_endpoint.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Takes a data writer out of the graph. Its memory is freed once its matched readers have
-    /// read it.
-    pub(crate) fn retire_writer(&self, slot: SlotId, memory: WriterMemory) {
+    /// Removes a data writer from the graph. Its memory is freed once its matched readers have read it.
+    pub(crate) fn close_writer(&self, slot: SlotId, memory: WriterMemory) {
         if self.is_intact() {
-            self.closed.add(slot, memory);
+            self.closed_writers.add(slot, memory);
         }
     }
 
-    /// Frees the memory of destroyed publishers and clients, as far as no reader needs it any more. Called when
-    /// entities are created or destroyed, and in graph queries.
-    pub(crate) fn collect_drained(&self) {
-        self.closed.collect(Unread::Keep);
+    /// Frees the memory of destroyed publishers and clients, if no reader needs it any more. Called when entities are
+    /// created or destroyed, and in graph queries.
+    pub(crate) fn free_closed_writers(&self) {
+        self.closed_writers.collect(Unread::Keep);
     }
 }
 
@@ -520,7 +523,7 @@ impl Drop for Context {
     fn drop(&mut self) {
         if !self.registry.is_forked() {
             self.callbacks.stop(&self.registry);
-            self.closed.stop();
+            self.closed_writers.stop();
             self.loss_log.finish();
         }
     }

@@ -1,14 +1,14 @@
 //! The lock of a data writer or data reader.
 //!
-//! An endpoint decides once what its sends or takes need: that is its *refresh*. The decisions hold until a peer
-//! changes, which moves the topic's generation, or until the endpoint's own state changes. [`EndpointLock::lock`]
-//! invalidates them, so the code of an extension cannot forget to.
+//! An endpoint caches what its sends or takes need (its refresh). The cache is stale once a peer changes, which
+//! increments the topic's generation, or once the endpoint's own state changes. [`EndpointLock::lock`] always
+//! invalidates the cache, so that code which changes the state cannot forget to.
 
 use std::time::Duration;
 
 use shoal_shm::sync::{Mutex, MutexGuard};
 
-/// A state that contains the decisions of a refresh.
+/// An endpoint's state, which caches the result of a refresh.
 pub(crate) trait Invalidate {
     /// Makes the next send or take refresh.
     fn invalidate(&mut self);
@@ -21,14 +21,15 @@ impl<T: Invalidate> EndpointLock<T> {
         Self(Mutex::new(state))
     }
 
-    /// Locks the state for any change.
+    /// Locks the state to change it, and invalidates the cache.
     pub(crate) fn lock(&self) -> MutexGuard<'_, T> {
         let mut state = self.0.lock();
         state.invalidate();
         state
     }
 
-    /// Locks the state for a step of a message's path, which changes nothing that a refresh depends on.
+    /// Locks the state for a send or take, and keeps the cache. The caller must change nothing that the cache depends
+    /// on.
     #[inline]
     pub(crate) fn lock_to_run(&self) -> MutexGuard<'_, T> {
         self.0.lock()

@@ -51,7 +51,7 @@ pub type NamesAndTypes = Vec<(String, Vec<String>)>;
 fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Item = Detail> + 'a> {
     context.check()?;
     context.registry().sweep();
-    context.collect_drained();
+    context.free_closed_writers();
     Ok(context.registry().graph().entries_of(kinds).filter(|entry| entry.state == SlotState::Live))
 }
 
@@ -123,12 +123,12 @@ pub fn count(context: &Context, kind: Kind, name: &str) -> Result<usize> {
 /// The context was shut down or belongs to a parent process.
 pub fn endpoints(context: &Context, kind: Kind, topic: &str) -> Result<Vec<EndpointInfo>> {
     let registry = context.registry();
-    // Callers choose their QoS profiles based on these endpoints, and keep those QoS profiles. So leave out the
-    // endpoints of a killed process that are still in the registry.
+    // Callers derive their own QoS from these endpoints and never revise it, so skip the endpoints of a killed process
+    // that has not been reaped yet.
     let living =
         named(context, kind, topic)?.into_iter().filter(|entry| registry.context_alive(entry.ctx, entry.ctx_id));
     let described = living.filter_map(|entry| {
-        // An endpoint leaves before its node. If the node is gone, the endpoint is gone, too.
+        // An endpoint is destroyed before its node. If the node is gone, the endpoint is gone, too.
         let node = registry.graph().detail(entry.node?)?;
         Some(EndpointInfo {
             node_namespace: node.namespace().to_owned(),
@@ -148,7 +148,7 @@ fn named(context: &Context, kind: Kind, name: &str) -> Result<Vec<Detail>> {
     context.check()?;
     let registry = context.registry();
     registry.sweep();
-    context.collect_drained();
+    context.free_closed_writers();
     let mut slots = Vec::new();
     registry.graph().for_each_matching(kind, shoal_registry::TopicHash::of(name), 0, &mut |found| {
         if found.state == SlotState::Live && registry.graph().has_owner(&found) {

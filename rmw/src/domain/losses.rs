@@ -1,8 +1,9 @@
-//! The one place at which an endpoint counts the messages that it has lost against its QoS, and logs why. Most programs
-//! do not handle the lost event, and services and clients have none.
+//! Reports lost messages: records them in the registry for observers, and logs their cause with advice. The log matters
+//! because most programs do not handle the message-lost event, and services and clients have none.
 //!
 //! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per
-//! [`LOG_PERIOD_NS`], and when the endpoint is destroyed.
+//! [`LOG_PERIOD_NS`], and when the endpoint is destroyed. A thread that must not block, such as a real-time thread,
+//! leaves the logging to the background thread of the context's [`LossLog`].
 
 use std::path::Path;
 use std::sync::mpsc::{channel, sync_channel, Receiver, SyncSender};
@@ -23,7 +24,7 @@ pub(crate) use shoal_registry::LossCause;
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
 const LOG_PERIOD_NS: u64 = 60_000_000_000;
 
-/// How long a thread that has handed a line to another thread waits before it does so again, in nanoseconds.
+/// If the background thread has not written a line after this many nanoseconds, the line is handed over again.
 const RETRY_PERIOD_NS: u64 = 1_000_000_000;
 
 const NEVER: u64 = u64::MAX;
@@ -38,7 +39,7 @@ pub(crate) struct Losses {
     tally: Mutex<Tally>,
 }
 
-/// What a line says about its endpoint. The last line is written when the registry no longer has the endpoint.
+/// What a log line needs of its endpoint. It is a copy, because the last line is written after the slot is released.
 struct Endpoint {
     kind: Kind,
     name: String,
@@ -47,12 +48,13 @@ struct Endpoint {
     dir: Arc<DomainDir>,
 }
 
+/// The number of lost messages for each cause, and how many of those have been logged.
 #[derive(Clone, Default)]
 struct Tally {
     totals: [u64; LossCause::ALL.len()],
     logged: [u64; LossCause::ALL.len()],
-    /// When the pause after the last line ends.
-    pause_end: u64,
+    /// The earliest time for the next line about a cause that was already logged.
+    next_line_at: u64,
     /// The total of [`LossCause::Bounds`] may include messages that the endpoint would not have delivered.
     may_skip_unwanted: bool,
     /// Why the first undecodable message was dropped, and what to do.
@@ -69,7 +71,7 @@ impl Losses {
         losses
     }
 
-    /// Shows lost messages to observers, and schedules a log line if `is_logged`.
+    /// Records lost messages in the registry, and schedules a log line if `is_logged`.
     #[cold]
     pub(crate) fn add(&self, registry: &Registry, count: u64, cause: LossCause, is_logged: bool) {
         if count == 0 {
@@ -78,16 +80,16 @@ impl Losses {
         registry.record_lost(self.slot, count, cause);
         if is_logged {
             let tally = &mut *self.tally.lock();
-            self.raise(tally, cause, tally.totals[cause as usize].saturating_add(count));
+            self.update_total(tally, cause, tally.totals[cause as usize].saturating_add(count));
         }
         // Another thread may be waiting for the lost event.
         registry.doorbell().wake();
     }
 
-    /// Schedules a log line for a total that does not count as this endpoint's loss.
+    /// Schedules a log line with this total, without recording a loss in the registry.
     #[cold]
     pub(crate) fn log_total(&self, total: u64, cause: LossCause) {
-        self.raise(&mut self.tally.lock(), cause, total);
+        self.update_total(&mut self.tally.lock(), cause, total);
     }
 
     /// Keeps the reason for the line about a message that the caller counts as [`LossCause::Undecodable`].
@@ -104,8 +106,8 @@ impl Losses {
         }
     }
 
-    /// Records that not all messages are wanted: a filter rejects some, or a bridge repeats them. Bounds skip them
-    /// unseen.
+    /// Records that the endpoint discards some messages anyway: a filter rejects them, or a bridge has repeated them.
+    /// Lag bounds skip messages without checking that, so their total is then only an upper bound.
     #[cold]
     pub(crate) fn expect_unwanted(&self) {
         self.tally.lock().may_skip_unwanted = true;
@@ -121,12 +123,12 @@ impl Losses {
         }
     }
 
-    fn raise(&self, tally: &mut Tally, cause: LossCause, total: u64) {
+    fn update_total(&self, tally: &mut Tally, cause: LossCause, total: u64) {
         let logged = tally.logged[cause as usize];
-        // It is only a guess that the user expects every message, so that cause is logged only once.
+        // Overwriting beyond the depth is normal, and the user may not mind, so `Depth` is logged only once.
         if total > tally.totals[cause as usize] && (cause != LossCause::Depth || logged == 0) {
             tally.totals[cause as usize] = total;
-            self.due_at.fetch_min(if logged == 0 { 0 } else { tally.pause_end }, Ordering::Relaxed);
+            self.due_at.fetch_min(if logged == 0 { 0 } else { tally.next_line_at }, Ordering::Relaxed);
         }
     }
 
@@ -155,7 +157,7 @@ impl Losses {
         }
     }
 
-    /// Whether a line is due, and this thread has to write it.
+    /// Whether a line is due. If so, postpones `due_at`, so that only this thread writes the line.
     #[inline]
     fn claim_due_line(&self) -> bool {
         let due_at = self.due_at.load(Ordering::Relaxed);
@@ -172,7 +174,7 @@ impl Losses {
     fn write(&self) {
         let mut tally = self.tally.lock();
         self.due_at.store(NEVER, Ordering::Relaxed);
-        tally.pause_end = mono_ns().saturating_add(LOG_PERIOD_NS);
+        tally.next_line_at = mono_ns().saturating_add(LOG_PERIOD_NS);
         let copy = tally.clone();
         tally.logged = tally.totals;
         // A real-time thread may be waiting for the lock.
@@ -273,35 +275,35 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
     }
 }
 
-/// Where the endpoints of one context log their losses.
+/// A context's endpoints with their losses, and the background thread that logs for them.
 #[derive(Default)]
 pub(crate) struct LossLog {
-    /// The first loss that a thread may not log itself starts this thread.
+    /// Started on first use. `None` if that has failed.
     thread: OnceLock<Option<LogThread>>,
     endpoints: WeakList<Losses>,
 }
 
 enum LogRequest {
-    /// An endpoint that ends first writes its line itself.
+    /// Weak, because an endpoint that is destroyed first writes its line itself.
     Losses(Weak<Losses>),
     Line(String),
 }
 
 struct LogThread {
     queue: SyncSender<LogRequest>,
-    /// The thread drops the sender when it ends.
+    /// Disconnects when the thread exits.
     end: Mutex<Receiver<()>>,
 }
 
 impl LossLog {
-    /// How many endpoints can wait for the thread. The line of a further one stays due.
+    /// How many requests can be queued. If the queue is full, an endpoint's line stays due and is retried.
     const QUEUE_LEN: usize = 64;
-    /// A process that locks its memory pays for the whole stack. The logger needs most of this.
+    /// Small, because `mlockall` makes the whole stack resident. The logger needs most of this.
     const STACK_BYTES: usize = 256 << 10;
-    /// How long the end of a context waits for the thread. The caller may hold the lock of the logger.
+    /// How long dropping a context waits for the thread. It is limited because the caller may hold the logger's lock.
     const FINISH_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Writes the lines that wait for the thread or for the end of a pause.
+    /// Writes all pending lines now, even those that are queued or rate-limited.
     pub(crate) fn flush(&self) {
         for losses in self.endpoints.alive() {
             if losses.due_at.load(Ordering::Relaxed) != NEVER {

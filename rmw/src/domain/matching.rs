@@ -1,5 +1,5 @@
-//! When two endpoints match, and the warnings about those that do not. Endpoints match if they have the same name and
-//! type, and compatible QoS profiles.
+//! The rules for matching endpoints, and the warnings that explain a mismatch. Endpoints match if they have the same
+//! name and type, and compatible QoS profiles. Some registration flags rule out a match, so the flags are here too.
 //!
 //! Two types of the same name may differ in their fields, but the registry has only the hash of a type. So a process
 //! that finds such a peer first writes its own definition to a [note](crate::domain::notes), and then reads the peer's
@@ -32,7 +32,6 @@ pub(crate) const FLAG_FORWARDED: u64 = 4;
 /// The position of a remote node's identity in its registration flags, in bits.
 const IDENTITY_SHIFT: u32 = 2;
 
-/// The registration flags of a remote node.
 pub(crate) fn remote_flags(identity: u64) -> u64 {
     identity << IDENTITY_SHIFT | FLAG_REMOTE
 }
@@ -85,17 +84,17 @@ pub(crate) fn offer_is_enough(registry: &Registry, data_writer: SlotId, hot: &Ho
 pub(crate) fn warn_of_mismatch(registry: &Registry, own: SlotId, peers: Kind, channel: Channel, qos: &Qos) -> bool {
     let mut warning = None;
     registry.graph().for_each_matching(peers, channel.topic, 0, &mut |peer| {
-        let fits = peer.hot.match_key() == channel.match_key
+        let is_match = peer.hot.match_key() == channel.match_key
             && match peers {
                 Kind::Service => requested_is_met(registry, qos, peer.slot, peer.hot),
                 _ => offer_is_enough(registry, peer.slot, peer.hot, qos),
             };
-        let counts = || {
+        let is_relevant = || {
             peer.state != SlotState::Closed
                 && !are_both_remote(registry, own, peer.hot)
                 && registry.context_alive(peer.hot.owner().0, peer.hot.ctx_id())
         };
-        if warning.is_none() && !fits && counts() {
+        if warning.is_none() && !is_match && is_relevant() {
             if let (Some(own), Some(peer)) = (registry.graph().detail(own), registry.graph().detail(peer.slot)) {
                 warning = mismatch(registry, &own, &peer);
             }
@@ -118,7 +117,7 @@ fn mismatch(registry: &Registry, own: &Detail, peer: &Detail) -> Option<String> 
         // The remote endpoint has no hash, and its bridge is about to give it the hash of the local endpoint.
         return None;
     } else if client.type_hash != server.type_hash {
-        explain(registry, own, peer)
+        explain_type_mismatch(registry, own, peer)
     } else {
         let policy = qos_compatible(&client.qos, &server.qos).err()?;
         format!("their QoS policies {policy:?} are incompatible; use the same QoS profile at both ends")
@@ -142,7 +141,7 @@ pub fn describe_process(distribution: &'static str, find_type: FindType) {
 /// One of two endpoints whose types have the same name and different hashes.
 #[derive(Clone, Copy)]
 pub struct TypeUser<'a> {
-    /// What to call the endpoint.
+    /// How the warning refers to the endpoint, such as "the publisher".
     pub name: &'a str,
     /// The endpoint's entry in the registry.
     pub detail: &'a Detail,
@@ -196,20 +195,20 @@ fn definition_in_note(dir: &DomainDir, endpoint: &Detail) -> Option<TypeModel> {
     TypeModel::from_lines(&endpoint.type_name, &text)
 }
 
-/// Writes the note for an endpoint of this process, and returns the definition.
+/// Writes the type definition of an endpoint of this process to a note, and returns the definition.
 fn write_own_note(dir: &DomainDir, own: &Detail) -> Option<TypeModel> {
     let find_type = (*FIND_TYPE.lock())?;
     let model = find_type(&own.type_name, &own.type_hash)?;
     let _writing = FIND_TYPE.lock();
     if definition_in_note(dir, own).is_none() {
-        // Without the note, peers only cannot name the field.
+        // Ignore a failure: the peer's warning then just cannot name the differing field.
         let _ = dir.replace(&file(own.ctx_id, &note_name(own)), model.to_lines().as_bytes());
     }
     Some(model)
 }
 
 /// Why an endpoint of this process and a peer with another definition of its type do not match, and what to do.
-fn explain(registry: &Registry, own: &Detail, peer: &Detail) -> String {
+fn explain_type_mismatch(registry: &Registry, own: &Detail, peer: &Detail) -> String {
     let ends = if matches!(own.kind, Kind::Publisher | Kind::Client) { [own, peer] } else { [peer, own] };
     let distributions = ends.map(|end| registry.graph().distribution_of(end));
     let users = [0, 1].map(|index| TypeUser {
@@ -239,14 +238,15 @@ fn role(kind: Kind) -> &'static str {
     }
 }
 
-/// Logs a warning if a peer on the topic of a node's publisher or subscription has another definition of its type. The
-/// event of ROS for incompatible types names only the topic, and Humble has no such event.
+/// Logs a warning if a peer on the topic of a node's publisher or subscription has another definition of its type.
+/// ROS's incompatible-type event names only the topic, and Humble has no such event.
 #[cold]
 pub(crate) fn warn_of_changed_type(registry: &Registry, own: SlotId, peer: SlotId) {
     // The explanation allocates and reads files, which a real-time thread must not do in its wait.
     if !registry.graph().have_same_type_name(own, peer) || Scheduling::of_thread() == Scheduling::RealTime {
         return;
     }
+    // Programs without type supports, such as the recorder, do not warn.
     if FIND_TYPE.lock().is_none() {
         return;
     }
@@ -254,7 +254,7 @@ pub(crate) fn warn_of_changed_type(registry: &Registry, own: SlotId, peer: SlotI
     let Some(peer) = registry.graph().detail(peer) else { return };
     // Without a hash, nothing is known about the peer's definition.
     if peer.type_hash.is_known() {
-        let (topic, why) = (&own.name, explain(registry, &own, &peer));
+        let (topic, why) = (&own.name, explain_type_mismatch(registry, &own, &peer));
         log::warn!("messages on {topic} cannot be delivered: {why}. `shoal why {topic}` names the nodes");
     }
 }

@@ -41,7 +41,7 @@ pub(crate) fn read_demands(dir: &DomainDir) -> HashMap<Gid, Demand> {
     dir.names().unwrap_or_default().into_iter().filter_map(read).collect()
 }
 
-/// Shows network bridges which samples a subscription of this context wants. `None` means every sample.
+/// Publishes for the bridges which samples a subscription of this context wants. `None` means every sample.
 pub(crate) fn write_demand(registry: &Registry, slot: SlotId, demand: Option<&Demand>) {
     let Some(hot) = registry.graph().hot(slot.index) else { return };
     let file = file(registry.context_id(), &format!("{DEMAND}{}", hot.owner().1));

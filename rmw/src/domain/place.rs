@@ -49,8 +49,8 @@ fn chosen_root() -> Option<PathBuf> {
     std::env::var_os("SHOAL_DIR").filter(|root| !root.is_empty()).map(PathBuf::from)
 }
 
-/// The domain that a value of `ROS_DOMAIN_ID` names. rcl reads it by `strtoul` with base 0: `052` and `0x2a` are 42, a
-/// blank or a sign may come before the digits, and what follows them is ignored. An empty value is domain 0.
+/// Parses a value of `ROS_DOMAIN_ID` as rcl does, which uses `strtoul` with base 0: `052` and `0x2a` are 42, a blank or
+/// a sign may come before the digits, and what follows them is ignored. An empty value is domain 0.
 ///
 /// # Errors
 /// rcl refuses the value too: it has no digits, a zero is followed by other characters, or the number has more than 64

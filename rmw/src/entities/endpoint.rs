@@ -51,7 +51,7 @@ pub(crate) fn register(node: &Arc<Node>, entry: EndpointSpec<'_>) -> Result<Regi
 pub(crate) fn register_as(node: &Arc<Node>, endpoint: u32, entry: EndpointSpec<'_>) -> Result<Registered> {
     let context = node.context();
     context.check()?;
-    context.collect_drained();
+    context.free_closed_writers();
     let EndpointSpec { kind, name, ty, qos, flags } = entry;
     if name.is_empty() || name.len() > TOPIC_NAME_MAX {
         return Err(Error::InvalidArgument(format!(

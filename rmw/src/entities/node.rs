@@ -146,7 +146,7 @@ impl Drop for Node {
     fn drop(&mut self) {
         if self.context.is_intact() {
             self.context.registry().slots().withdraw(self.slot);
-            self.context.collect_drained();
+            self.context.free_closed_writers();
         }
     }
 }

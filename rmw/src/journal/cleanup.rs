@@ -1,4 +1,4 @@
-//! Removing the files of a topic's other journals, which have no publisher that would keep their limits.
+//! Removes old files of a topic's abandoned journals, which have no publisher to enforce their size and age limits.
 //!
 //! A topic that once had many publishers has as many journals, so each publisher of the topic removes their expired
 //! files. A journal with an earlier message type is [`Outdated`]: no publisher of the current type continues it. Its
@@ -17,8 +17,8 @@ use crate::journal::timestamp::Timestamp;
 /// Removes the files whose messages have outlived both `age` ns and the age limit with which they were written. An
 /// `age` of 0 means no limit.
 ///
-/// This takes no lock, which would make a starting publisher begin a new journal. Files go from the oldest on, so the
-/// journal has no gap if the process dies in between.
+/// This takes no lock, because a publisher that starts and finds a journal locked would begin a new one. Files are
+/// removed oldest first, so the journal has no gap if the process dies in between.
 pub(super) fn remove_expired(folder: &Folder, age: u64) {
     if age == 0 {
         return;
@@ -45,7 +45,7 @@ fn remove_from(folder: &Folder, file_ids: &[FileId], age: u64) -> io::Result<()>
         let (Ok(file), Ok(mut successor)) = (folder.read(file_id)?, folder.read(next)?) else { return Ok(()) };
         // All messages of a file were written before the next file was created.
         let is_expired = file.header.age > 0 && successor.header.created.age() > age.max(file.header.age);
-        // The file with the last message stays, to show which number comes next.
+        // The file with the last message stays, so that the numbering can continue from it.
         if !is_expired || successor.next()?.is_none() {
             return Ok(());
         }
@@ -86,7 +86,7 @@ impl Outdated {
     /// Removes the oldest files while all files together have more than `max_bytes` bytes, or while the oldest file has
     /// only messages older than `age` ns. An `age` of 0 means no limit.
     pub(super) fn keep_bounds(&mut self, folder: &Folder, max_bytes: u64, age: u64) {
-        while self.files.front().is_some_and(|oldest| self.bytes > max_bytes || age > 0 && oldest.last.age() > age) {
+        while self.files.front().is_some_and(|oldest| self.bytes > max_bytes || (age > 0 && oldest.last.age() > age)) {
             let Some(oldest) = self.files.pop_front() else { return };
             self.bytes -= oldest.bytes;
             match remove(folder, &oldest) {

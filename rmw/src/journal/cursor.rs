@@ -16,7 +16,7 @@ pub(crate) struct Cursor {
     open: Option<(FileId, FileReader)>,
     /// The result of the last seek: the requested number, and the first message at or after it.
     found: Option<(u64, Record)>,
-    /// Messages up to this number are published, so no publisher can undo them.
+    /// Messages up to this number are published. A later one may still be removed, if its publish fails.
     trusted: u64,
 }
 
@@ -25,9 +25,9 @@ impl Cursor {
         Cursor { folder, journal, open: None, found: None, trusted: 0 }
     }
 
-    /// Call this before reading message `number`, to record that all messages up to `last` are published. Data that was
-    /// read ahead before it was published is read again, because its publisher may have removed it from the file after
-    /// a failed publish.
+    /// Call this before reading message `number`, to record that all messages up to `last` are published. If `number`
+    /// was not yet known to be published, the buffer is dropped: it may hold a message that the publisher has since
+    /// removed after a failed publish.
     pub(crate) fn trust(&mut self, number: u64, last: u64) {
         if number > self.trusted {
             self.forget();
@@ -43,12 +43,13 @@ impl Cursor {
 
     /// Finds the first message whose number is at least `number`. `None` if the journal has no such message.
     pub(crate) fn seek(&mut self, number: u64) -> io::Result<Option<RecordHead>> {
-        if let Some((_, record)) = self.found.filter(|(asked, record)| (*asked..=record.head.number).contains(&number))
+        if let Some((_, record)) =
+            self.found.filter(|(requested, record)| (*requested..=record.head.number).contains(&number))
         {
             return Ok(Some(record.head));
         }
-        let continues = self.found.take().is_some_and(|(_, record)| record.head.number < number);
-        if !continues && !self.open_at(number)? {
+        let can_scan_forward = self.found.take().is_some_and(|(_, record)| record.head.number < number);
+        if !can_scan_forward && !self.open_at(number)? {
             return Ok(None);
         }
         while let Some((file_id, reader)) = &mut self.open {

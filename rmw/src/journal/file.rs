@@ -18,8 +18,8 @@ pub(crate) struct FileReader {
     /// The length of the file when it was last checked. The file may have grown since.
     length: u64,
     /// The bytes that were read last, and where they begin in the file.
-    window: Vec<u8>,
-    window_at: u64,
+    buffer: Vec<u8>,
+    buffer_at: u64,
 }
 
 /// The head of a message, and its offset in its file.
@@ -41,8 +41,8 @@ impl FileReader {
             header,
             next,
             length: 0,
-            window: Vec::new(),
-            window_at: 0,
+            buffer: Vec::new(),
+            buffer_at: 0,
         }))
     }
 
@@ -56,8 +56,8 @@ impl FileReader {
         while self.has_length(at + HEAD_BYTES as u64)? {
             let journal = self.header.journal;
             let head = self.bytes(at, HEAD_BYTES)?.and_then(|bytes| RecordHead::parse(bytes, journal, at));
-            let end = head.map_or(u64::MAX, |head| at + HEAD_BYTES as u64 + u64::from(head.size));
-            if let Some(head) = head.filter(|_| self.has_length(end).unwrap_or(false)) {
+            let end_of = |head: &RecordHead| at + HEAD_BYTES as u64 + u64::from(head.size);
+            if let Some(head) = head.filter(|head| self.has_length(end_of(head)).unwrap_or(false)) {
                 self.next = head.next(at);
                 return Ok(Some(Record { head, at }));
             }
@@ -93,16 +93,15 @@ impl FileReader {
 
     /// `length` bytes of the file from offset `at`. `None` if the file ends before that.
     fn bytes(&mut self, at: u64, length: usize) -> io::Result<Option<&[u8]>> {
-        let has =
-            |window_at: u64, window: &[u8]| at >= window_at && at + length as u64 <= window_at + window.len() as u64;
-        if !has(self.window_at, &self.window) {
-            self.window.resize(length.max(READ_AHEAD), 0);
-            let read = read_at(&self.file, &mut self.window, at)?;
-            self.window.truncate(read);
-            self.window_at = at;
+        let is_buffered = at >= self.buffer_at && at + length as u64 <= self.buffer_at + self.buffer.len() as u64;
+        if !is_buffered {
+            self.buffer.resize(length.max(READ_AHEAD), 0);
+            let read = read_at(&self.file, &mut self.buffer, at)?;
+            self.buffer.truncate(read);
+            self.buffer_at = at;
         }
-        let from = (at - self.window_at) as usize;
-        Ok(self.window.get(from..from + length))
+        let from = (at - self.buffer_at) as usize;
+        Ok(self.buffer.get(from..from + length))
     }
 }
 

@@ -1,4 +1,5 @@
-//! The files of the journals of one topic, in one folder and for one domain.
+//! The files of the journals of one topic, in one folder and for one domain. A journal is a series of files named
+//! `<topic>.<journal id>.<number of the first message>.journal`. Its writer keeps the newest file locked.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -50,7 +51,7 @@ impl Folder {
         std::fs::create_dir_all(root).map_err(|error| failed(&error))?;
         let dir = DomainDir::open_or_create_on_disk(root, journal_scope.access, &journal_scope.domain)
             .map_err(|error| failed(&error))?;
-        Ok(Self::over(dir, topic))
+        Ok(Self::new(dir, topic))
     }
 
     /// Opens the domain's journal directory. `None` if the directory does not exist.
@@ -63,7 +64,7 @@ impl Folder {
         topic: &str,
     ) -> std::result::Result<Option<Folder>, DirError> {
         match DomainDir::open_on_disk(root, journal_scope.access, &journal_scope.domain) {
-            Ok(dir) => Ok(Some(Self::over(dir, topic))),
+            Ok(dir) => Ok(Some(Self::new(dir, topic))),
             Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. })
                 if source.kind() == io::ErrorKind::NotFound =>
             {
@@ -73,7 +74,7 @@ impl Folder {
         }
     }
 
-    fn over(dir: DomainDir, topic: &str) -> Folder {
+    fn new(dir: DomainDir, topic: &str) -> Folder {
         Folder { dir, topic: topic.to_owned(), prefix: prefix_of(topic) }
     }
 

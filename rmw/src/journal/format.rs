@@ -1,5 +1,4 @@
-//! The binary format of the files of a journal, which holds a publisher's messages on disk.
-//! `docs/internals/journal-protocol.md` describes the same format in tables.
+//! The binary format of a journal's files. `docs/internals/journal-protocol.md` describes it in tables.
 
 use crc32fast::Hasher;
 use shoal_registry::TypeHash;

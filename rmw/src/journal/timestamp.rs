@@ -30,9 +30,9 @@ impl Timestamp {
         u64::try_from(now.wall.saturating_sub(self.wall)).unwrap_or(0)
     }
 
-    /// A CLOCK_MONOTONIC time with which this moment can be compared with times of the current boot. A moment of an
-    /// earlier boot is mapped to its seconds since 1970, read as nanoseconds. That keeps such moments in order, and
-    /// puts them about two seconds after boot, before any program runs.
+    /// This moment as a CLOCK_MONOTONIC time of the current boot, for ordering messages. A moment of an earlier boot is
+    /// mapped to its seconds since 1970, read as nanoseconds. That keeps such moments in order, and puts them about two
+    /// seconds after boot, before any program runs.
     pub(crate) fn sent_at(self) -> u64 {
         if self.is_of_this_boot() {
             self.mono

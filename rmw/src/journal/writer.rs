@@ -31,15 +31,15 @@ pub(crate) struct Writer {
     journal: u64,
     /// The number of the last message.
     last: u64,
-    current: Current,
+    current: CurrentFile,
     /// The files before the current one, the oldest first.
-    old: VecDeque<Old>,
+    old: VecDeque<OldFile>,
     old_bytes: u64,
+    /// The topic's journals with an earlier message type, which count against this journal's limits.
     outdated: Outdated,
 }
 
-/// The file that is being written.
-struct Current {
+struct CurrentFile {
     file: File,
     file_id: FileId,
     created: Timestamp,
@@ -50,7 +50,7 @@ struct Current {
     _lock: LockFile,
 }
 
-struct Old {
+struct OldFile {
     file_id: FileId,
     bytes: u64,
     created: Timestamp,
@@ -77,7 +77,7 @@ impl Writer {
         for file_id in file_ids {
             // A file that cannot be read is left alone. Another publisher may just have removed an expired one.
             if let (Ok(Ok(reader)), Ok(found)) = (folder.read(file_id), std::fs::metadata(folder.path_of(file_id))) {
-                old.push_back(Old { file_id: file_id.clone(), bytes: found.len(), created: reader.header.created });
+                old.push_back(OldFile { file_id: file_id.clone(), bytes: found.len(), created: reader.header.created });
             }
         }
         let has_bounds = options.bytes.is_some() || options.age_ns() > 0;
@@ -85,8 +85,8 @@ impl Writer {
         if options.sync {
             folder.sync_names()?;
         }
-        let current = Current::create(&folder, &options, &source, journal, last + 1)?;
-        let old_bytes = old.iter().map(|old: &Old| old.bytes).sum();
+        let current = CurrentFile::create(&folder, &options, &source, journal, last + 1)?;
+        let old_bytes = old.iter().map(|old: &OldFile| old.bytes).sum();
         Ok(Writer { folder, options, source, journal, last, current, old, old_bytes, outdated })
     }
 
@@ -133,26 +133,27 @@ impl Writer {
     }
 
     fn is_full(&self, more: u64) -> bool {
-        let Current { begin, end, created, .. } = self.current;
-        let longest =
+        let CurrentFile { begin, end, created, .. } = self.current;
+        let max_bytes =
             self.options.bytes.map_or(MAX_FILE_BYTES, |bytes| (bytes / FILES_PER_JOURNAL).min(MAX_FILE_BYTES));
         let age = self.options.age_ns();
-        end > begin && (end + more > longest || age > 0 && created.age() > age / FILES_PER_JOURNAL)
+        let is_too_old = || age > 0 && created.age() > age / FILES_PER_JOURNAL;
+        end > begin && (end + more > max_bytes || is_too_old())
     }
 
     /// Starts the next file of the journal.
     fn rotate(&mut self) -> io::Result<()> {
-        let next = Current::create(&self.folder, &self.options, &self.source, self.journal, self.last + 1)?;
+        let next = CurrentFile::create(&self.folder, &self.options, &self.source, self.journal, self.last + 1)?;
         // Release the lock of the old file only now, so that the journal is never without an owner.
-        let Current { file_id, end, created, .. } = std::mem::replace(&mut self.current, next);
-        self.old.push_back(Old { file_id, bytes: end, created });
+        let CurrentFile { file_id, end, created, .. } = std::mem::replace(&mut self.current, next);
+        self.old.push_back(OldFile { file_id, bytes: end, created });
         self.old_bytes += end;
         cleanup::remove_expired(&self.folder, self.options.age_ns());
         Ok(())
     }
 
-    /// Removes the oldest files while the journal exceeds a limit. The file with the last message stays, to show which
-    /// number comes next. So do not call this while that message may still be undone.
+    /// Removes the oldest files while the journal exceeds a limit. The file with the last message stays, so that the
+    /// numbering can continue from it. Do not call this while the last message may still be undone.
     pub(crate) fn keep_bounds(&mut self) {
         let (max_bytes, age) = (self.options.bytes.unwrap_or(u64::MAX), self.options.age_ns());
         self.outdated.keep_bounds(&self.folder, max_bytes.saturating_sub(self.old_bytes + self.current.end), age);
@@ -180,7 +181,7 @@ impl Writer {
     }
 }
 
-impl Current {
+impl CurrentFile {
     /// Creates a file and writes its header. If the process dies meanwhile, the file has an incomplete header, and the
     /// journal's next owner removes it.
     fn create(
@@ -189,22 +190,23 @@ impl Current {
         source: &TopicInfo,
         journal: u64,
         first: u64,
-    ) -> io::Result<Current> {
+    ) -> io::Result<CurrentFile> {
         let file_id = folder.new_file_id(journal, first);
         let file = folder.dir.create_new(&file_id.name)?;
-        Self::fill(folder, options, source, &file_id, file).inspect_err(|_| drop(folder.dir.unlink(&file_id.name)))
+        Self::lock_and_write_header(folder, options, source, &file_id, file)
+            .inspect_err(|_| drop(folder.dir.unlink(&file_id.name)))
     }
 
-    fn fill(
+    fn lock_and_write_header(
         folder: &Folder,
         options: &JournalOptions,
         source: &TopicInfo,
         file_id: &FileId,
         file: File,
-    ) -> io::Result<Current> {
+    ) -> io::Result<CurrentFile> {
         let lock = LockFile::open(&folder.dir, &file_id.name)?;
         // Before the file was locked, another starting publisher may have mistaken it for the leftover of a dead
-        // writer, and removed it. The link count would not show that on FUSE.
+        // writer, and removed it. Check by name, because on FUSE the link count would not show that.
         if !lock.try_exclusive(0)? || !folder.dir.names_file(&file_id.name, &file) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
@@ -217,7 +219,7 @@ impl Current {
             File::open(folder.dir.path())?.sync_all()?;
         }
         let begin = header.len() as u64;
-        Ok(Current { file, file_id: file_id.clone(), created, begin, end: begin, _lock: lock })
+        Ok(CurrentFile { file, file_id: file_id.clone(), created, begin, end: begin, _lock: lock })
     }
 
     /// Truncates the file to `end` bytes.

@@ -275,7 +275,7 @@ impl DataReader {
     /// Leaves the graph, but keeps the registry slot until the samples in `memory` have been read.
     pub(crate) fn retire(&self, memory: WriterMemory) {
         self.setup.is_retired.store(true, Ordering::Relaxed);
-        self.context().retire_writer(self.slot(), memory);
+        self.context().close_writer(self.slot(), memory);
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {

@@ -14,8 +14,8 @@ impl<T: ?Sized> Default for WeakList<T> {
 }
 
 impl<T: ?Sized> WeakList<T> {
-    /// Removes the ended elements only when the list is full, and then doubles its room. Otherwise adding many would
-    /// take quadratic time.
+    /// Adds an element. Dropped elements are pruned only when the list is full, and the capacity is then made twice the
+    /// number of survivors. Pruning on every call would take quadratic time.
     pub(crate) fn add(&self, new: Weak<T>) {
         let mut list = self.0.lock();
         if list.len() == list.capacity() {

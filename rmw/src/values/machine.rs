@@ -13,7 +13,7 @@ pub fn root() -> PathBuf {
     std::env::var_os("SHOAL_TEST_MACHINE").map_or_else(|| PathBuf::from("/"), PathBuf::from)
 }
 
-/// Where [`SERVICES_ROOT`] is found.
+/// [`SERVICES_ROOT`] below [`root`].
 pub(crate) fn services_root() -> PathBuf {
     root().join(SERVICES_ROOT.trim_start_matches('/'))
 }

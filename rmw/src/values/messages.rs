@@ -1,4 +1,4 @@
-//! Messages on their way into and out of shared memory, and what comes with them.
+//! The types through which a publish and a take pass a message and its metadata.
 //!
 //! A publish gets its message through [`Outgoing`], and a take passes it to a [`Sink`]. Besides its message, a sample
 //! has one word in its slot ([`Related`]) for its number in a journal, its origin on another computer, its request, or
@@ -69,8 +69,8 @@ pub trait Outgoing {
         None
     }
 
-    /// How old a [relayed](Self::relayed) message is already. It counts as sent so long ago, so that its lifespan ends
-    /// in time, and volatile subscriptions that have joined since skip it.
+    /// How old a [relayed](Self::relayed) message is already. Its send time is backdated by this much, so that it
+    /// expires on time, and volatile subscriptions that have joined since skip it.
     fn age(&self) -> std::time::Duration {
         std::time::Duration::ZERO
     }
@@ -104,7 +104,7 @@ pub struct Stamp {
     pub source_timestamp: i64,
 }
 
-/// Receives a message that is taken. If it fails, the sample is used up all the same.
+/// Receives a message that is taken. The sample is consumed even if the sink fails.
 ///
 /// A sink cannot keep the message after it has returned:
 /// ```compile_fail,E0521
@@ -214,6 +214,7 @@ pub(crate) enum Related {
     Attachment(AttachmentHeader),
 }
 
+// The word of a relayed sample is `{RELAYED:1 | HISTORY:1 | origin:30 | sequence:32}`.
 const RELAYED: u64 = 1 << 63;
 const HISTORY: u64 = 1 << 62;
 
@@ -255,14 +256,14 @@ impl Related {
     }
 }
 
-/// The bits of an [origin](Relayed::origin) that count.
+/// The significant bits of an [origin](Relayed::origin).
 const ORIGIN_MASK: u32 = (1 << 30) - 1;
 
 /// The origin of a message that a publisher only passes on. A subscription takes each message of an original
 /// publisher once, even if a second publisher passes it on again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Relayed {
-    /// Distinguishes the original publishers of a topic. The lower 30 bits count.
+    /// Distinguishes the original publishers of a topic. Only the lower 30 bits are used.
     pub origin: u32,
     /// The original publisher's number for the message. It grows, and wraps around.
     pub sequence: u32,
@@ -273,8 +274,8 @@ pub struct Relayed {
 }
 
 impl Relayed {
-    /// Marks an early copy of a message that reliable subscriptions get later, after a lost one. Only the best-effort
-    /// subscriptions take it that have got a message of this origin before.
+    /// Marks this as an early copy. When the network has lost a message, reliable subscriptions get the following ones
+    /// only after it. Best-effort subscriptions take the early copy instead, if they already know this origin.
     ///
     /// The copy looks like the history of another origin, so the volatile subscriptions of older releases skip it.
     #[must_use]
@@ -288,14 +289,15 @@ impl Relayed {
     }
 }
 
+// The upper half of the word of a sample with an attachment. The lower half is the attachment's length.
 const AFTER_MESSAGE: u32 = 1 << 31;
 const ALONE: u32 = 1 << 30;
 
 /// Describes the attachment of a sample: bytes after its message, or instead of its message, for the readers that ask
 /// for them.
 ///
-/// The word [`SlotMeta::related`] announces an attachment. Its values make every other reader do the right thing, also
-/// a reader of an older release:
+/// The word [`SlotMeta::related`] announces an attachment. It is encoded so that readers that know nothing of
+/// attachments, including older releases, still behave correctly:
 /// - With a message, the word looks like that of a relayed sample, which readers ignore unless the publisher is a
 ///   bridge. The attachment is beyond the size in the slot, so they get exactly the message.
 /// - Without a message, the word looks like a number in a journal that does not exist. They count the sample as lost.
@@ -326,12 +328,12 @@ pub struct Attachment<'a> {
     pub bytes: Vec<u8>,
     /// The sample also has its message.
     pub has_message: bool,
-    /// Returns how many samples the publisher has sent since, or `u64::MAX` if its ring is gone. When the publisher has
-    /// sent a sample that this count leaves out, it sees all that the caller has stored before the call.
+    /// Returns how many samples the publisher has sent since, or `u64::MAX` if its ring is gone. This also orders
+    /// memory: once the publisher has sent a sample beyond this count, it sees the caller's earlier stores.
     pub newer: &'a dyn Fn() -> u64,
 }
 
-/// Receives an attachment. Returns true if the sample is taken with that, and false to get the sample's message.
+/// Receives an attachment. Returns true if that completes the take, and false to get the sample's message instead.
 pub type AttachmentSink<'a> = &'a mut dyn FnMut(Attachment<'_>) -> Result<bool>;
 
 /// The readers of a publisher at one moment.

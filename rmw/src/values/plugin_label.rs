@@ -19,26 +19,27 @@ pub struct Label {
 impl Label {
     /// The label of a plugin that is built for this distribution. A name of more than 16 bytes is truncated.
     pub const fn new(distribution: &str) -> Self {
-        let (name, mut words) = (distribution.as_bytes(), [0; 16]);
+        let (name, mut padded) = (distribution.as_bytes(), [0; 16]);
         let mut i = 0;
-        while i < name.len() && i < words.len() {
-            words[i] = name[i];
+        while i < name.len() && i < padded.len() {
+            padded[i] = name[i];
             i += 1;
         }
-        Self { magic: MAGIC, distribution: words, layout: layout_version().to_le_bytes() }
+        Self { magic: MAGIC, distribution: padded, layout: layout_version().to_le_bytes() }
     }
 
     /// Finds the label in the content of a file. `None` if the file is not this plugin, or is a version without a
     /// label.
     pub fn find(file: &[u8]) -> Option<Self> {
-        let places = file.windows(size_of::<Self>()).filter(|place| place[0] == MAGIC[0] && place.starts_with(&MAGIC));
-        places.map(Self::read).find(|label| label.distribution[0].is_ascii_lowercase())
+        let candidates =
+            file.windows(size_of::<Self>()).filter(|bytes| bytes[0] == MAGIC[0] && bytes.starts_with(&MAGIC));
+        candidates.map(Self::read).find(|label| label.distribution[0].is_ascii_lowercase())
     }
 
-    fn read(place: &[u8]) -> Self {
+    fn read(bytes: &[u8]) -> Self {
         let mut label = Self { magic: MAGIC, distribution: [0; 16], layout: [0; 8] };
-        label.distribution.copy_from_slice(&place[16..32]);
-        label.layout.copy_from_slice(&place[32..40]);
+        label.distribution.copy_from_slice(&bytes[16..32]);
+        label.layout.copy_from_slice(&bytes[32..40]);
         label
     }
 

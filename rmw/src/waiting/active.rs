@@ -1,4 +1,6 @@
-//! The entities that a cached wait asks, and keeps alive meanwhile.
+//! The active items of a cached wait. The [cache](super::cache) lets a wait skip idle entities. All others are
+//! *active*: the wait keeps them alive and checks each directly. A position is an index into the caller's list of
+//! entries.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use crate::entities::publisher::Publisher;
 use crate::entities::service::Service;
 use crate::entities::subscription::Subscription;
 
-/// What an entry of a wait wants of its endpoint.
+/// What an entry of a wait is waiting for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
     /// A message of a subscription.
@@ -27,7 +29,6 @@ pub enum Wanted {
     SubscriptionEvent(EventKind),
 }
 
-/// The entity of an entry.
 #[repr(u8)]
 pub(super) enum Entity {
     Subscription(Arc<Subscription>),
@@ -39,7 +40,7 @@ pub(super) enum Entity {
 }
 
 impl Entity {
-    /// The endpoint of an entry. `None` if it has ended, and so is never ready.
+    /// The endpoint of an entry. `None` if it was destroyed, and so is never ready.
     #[inline]
     pub(super) fn of(anchor: AnchorRef, wanted: Wanted) -> Option<Entity> {
         Some(match wanted {
@@ -79,7 +80,7 @@ impl Item for ActiveItem {
 /// The active items of one wait. Between waits there are none.
 #[derive(Default)]
 pub(super) struct ActiveItems {
-    /// Sorted by position: the check of a subscription counts the losses that its event reports.
+    /// Sorted by position, so that a subscription is checked before its events: that check counts the lost messages.
     pub(super) items: Vec<ActiveItem>,
     /// Whether each item is ready. It has room for all entries.
     pub(super) ready: Vec<bool>,
@@ -93,7 +94,7 @@ impl ActiveItems {
         self.others.clear();
     }
 
-    /// Adds an endpoint. `None` if it has ended, and so is never ready.
+    /// Adds an endpoint. `None` if it was destroyed, and so is never ready.
     #[inline(never)]
     pub(super) fn add_endpoint(&mut self, position: usize, anchor: AnchorRef, wanted: Wanted) -> Option<Waitable<'_>> {
         Some(self.add(position, Entity::of(anchor, wanted)?))

@@ -1,8 +1,9 @@
 //! References to entities that cost nothing to copy, and stay safe after the handle is destroyed.
 //!
 //! A wait needs such a reference for each item that it skips, because another thread may destroy the item's handle
-//! meanwhile. A lifecycle node of rclcpp does that with its services when it is dropped. Cloning a `Weak` would touch
-//! the idle entity. So each handle has a cell with a `Weak`, and cells are reused instead of freed.
+//! meanwhile. A lifecycle node of rclcpp does that with its services when it is dropped. Cloning a `Weak` would write
+//! to the idle entity's cache line. Instead each handle owns an [`Anchor`], a cell with the `Weak`. Cells are reused
+//! and never freed, and a generation number tells an [`AnchorRef`] that it is stale.
 
 use std::any::Any;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,18 +13,19 @@ use shoal_shm::lock::ForkSafe;
 use shoal_shm::sync::Mutex;
 use shoal_shm::wait::IdleStamp;
 
-/// How many handles have ended. It needs no memory order: a handle that gets the address of an ended one is created
-/// after the count was raised, and its creator has to synchronize with a thread that waits for it.
-static ENDED_HANDLES: AtomicU64 = AtomicU64::new(0);
+/// How many handles have been destroyed. `Relaxed` is enough: a handle that reuses an address is created after the
+/// increment, and its creator must synchronize with any thread that then waits on the new handle.
+static DESTROYED_HANDLES: AtomicU64 = AtomicU64::new(0);
 
-/// Call this before a key of a [`WaitCache`](crate::WaitCache) gets another meaning. Dropping an [`Anchor`] does so.
+/// Invalidates all [`WaitCache`](crate::WaitCache)s. Call this before a handle's address, which caches use as a key,
+/// can be reused. Dropping an [`Anchor`] calls it.
 pub fn outdate_caches() {
-    ENDED_HANDLES.fetch_add(1, Ordering::Relaxed);
+    DESTROYED_HANDLES.fetch_add(1, Ordering::Relaxed);
 }
 
 #[inline]
-pub(super) fn ended_handles() -> u64 {
-    ENDED_HANDLES.load(Ordering::Relaxed)
+pub(super) fn destroyed_handles() -> u64 {
+    DESTROYED_HANDLES.load(Ordering::Relaxed)
 }
 
 #[derive(Default)]
@@ -43,7 +45,7 @@ pub(super) struct AnchorRef {
 }
 
 impl AnchorRef {
-    /// The entity. `None` if it has ended.
+    /// The entity. `None` if it was destroyed.
     #[inline(always)]
     pub(super) fn get<T: Any + Send + Sync>(self) -> Option<Arc<T>> {
         let cell = self.cell.lock();
@@ -55,12 +57,12 @@ impl AnchorRef {
 
 /// What waits need of an entity. Store it in the entity's handle.
 ///
-/// It owns a cell. In a forked child, the lock of a cell may be held for ever. So an anchor never waits for that
-/// lock, and gives up a cell that is locked.
+/// It owns a cell. In a forked child, the lock of a cell may be held for ever. So an anchor never waits for that lock,
+/// and leaks a cell that is locked.
 pub struct Anchor {
     reference: AnchorRef,
-    /// Only a mark can make the reader ready. The value is the index of its slot. With a valid stamp, a wait skips the
-    /// reader without touching it.
+    /// The reader's slot index, stamped with the cache revision at which only an unread mark could make the reader
+    /// ready. While that revision is current, a wait checks the mark without touching the reader.
     pub(super) idle_stamp: IdleStamp,
 }
 
@@ -77,7 +79,6 @@ impl Anchor {
         Anchor { reference: AnchorRef { cell, generation: 0 }, idle_stamp }
     }
 
-    /// A reference to the entity.
     #[inline]
     pub(super) fn to_ref(&self) -> AnchorRef {
         self.reference

@@ -11,7 +11,7 @@ use shoal_registry::HotCell;
 
 use crate::waiting::waitable::{Item, Waitable};
 
-/// Only one of so many waits is examined.
+/// Only every nth wait is examined.
 const CHECK_EVERY: u32 = 4;
 
 thread_local! {
@@ -26,6 +26,7 @@ pub(super) struct Progress(Option<u64>);
 impl Progress {
     #[inline]
     pub(super) fn add(&mut self, subscription: &HotCell) {
+        // The address identifies the subscription. Shifting it keeps it away from the low bits of the counts.
         let identity = (std::ptr::from_ref(subscription).addr() as u64) << 36;
         let take_counts = subscription.take_counts().load(Ordering::Relaxed);
         self.0 = Some(self.0.unwrap_or(0).wrapping_add(take_counts).wrapping_add(identity));
@@ -39,7 +40,8 @@ pub(super) fn is_examined() -> bool {
     WAITS.get() == 0
 }
 
-/// Whether the thread should yield. `progress` is that of the skipped items.
+/// Whether the same subscriptions are ready as at the last examined wait, with nothing taken since. The thread should
+/// then yield. `progress` covers the ready subscriptions that are not in `items`.
 pub(super) fn is_stuck(mut progress: Progress, items: &[impl Item], ready: &[bool]) -> bool {
     for (item, is_ready) in items.iter().zip(ready) {
         let (Waitable::Subscription(subscription), true) = (item.waitable(), is_ready) else { continue };

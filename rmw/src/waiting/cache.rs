@@ -1,17 +1,18 @@
 //! The cache of an executor's wait. Executors list dozens of entries, nearly all idle, and mostly the same as in their
-//! last wait. So a thread remembers for each position how it *skips* the entry's entity:
+//! last wait. So a thread remembers, for each position in the list, a cheap test with which it *skips* the entity
+//! itself:
 //!
-//! - Only a mark can make a reader ready. The wait loads the reader's cell, and for a mark also its watermarks.
+//! - Only an unread mark can make a reader ready. The wait loads its hot cell, and if that is marked, its watermarks.
 //! - Only its trigger can make a user's guard condition ready.
 //! - Only a change of its topic can cause an event of an incompatible peer. After each change of the graph, the wait
 //!   compares the generations of these topics.
 //!
-//! All other entries are *active*: the wait keeps their entities alive, and asks them in each check.
+//! All other entries are *active*: the wait keeps their entities alive, and checks each of them directly.
 //!
-//! # When a cache holds
+//! # When a cache is valid
 //! 1. The caller names each entry by a key, such as the address of its handle. A position with another key than
 //!    before is looked up again. No key changes its meaning without [`outdate_caches`](crate::outdate_caches).
-//! 2. A cache has the context's [revision](Context::cache_revision). Each check compares it after reading the cells,
+//! 2. A cache stores the context's [revision](Context::cache_revision). Each check compares it after reading the cells,
 //!    and before consuming a trigger. If it has changed, all entries become active, and the next wait fills the cache
 //!    again.
 //! 3. An entry is skipped only if it belongs to the waiting context, and its senders ring this thread's doorbell.
@@ -29,7 +30,7 @@ use shoal_shm::timeline;
 use shoal_shm::wait::{IdleStamp, Outcome};
 
 use super::active::{ActiveItem, ActiveItems, Entity, Wanted};
-use super::anchor::{ended_handles, Anchor};
+use super::anchor::{destroyed_handles, Anchor};
 use super::busy_loop::Progress;
 use super::entries::{Entries, Event, Guard, WaitCounts};
 use super::interrupt_mode::InterruptMode;
@@ -51,9 +52,9 @@ pub struct WaitCache {
     doorbell: DoorbellId,
     /// `None`: no entry is skipped.
     revision: Option<u64>,
-    ended_handles: u64,
+    destroyed_handles: u64,
     entries: Entries,
-    /// Lists with other counts, the most recently used first.
+    /// Earlier lists, which are identified by their [`WaitCounts`]. The most recently used comes first.
     earlier: [Entries; EARLIER_LISTS],
     active: ActiveItems,
     /// The positions of the ready entries.
@@ -66,7 +67,7 @@ impl Default for WaitCache {
         Self {
             doorbell: DoorbellId::of_thread(),
             revision: None,
-            ended_handles: 0,
+            destroyed_handles: 0,
             entries: Entries::default(),
             earlier: Default::default(),
             active: ActiveItems::default(),
@@ -87,16 +88,17 @@ impl WaitCache {
         context: Option<&'a Arc<Context>>,
         counts: WaitCounts,
     ) -> CachedWait<'a> {
-        // The other mode watches the streams of all subscriptions. After a shutdown no reader is ready.
-        // A shutdown raises the revision, so that is read first.
+        // Skipping needs `InterruptMode::Once`, because the other mode must check the streams of all subscriptions. It
+        // also needs a usable context, because no reader is ready after a shutdown. Read the revision first, so that a
+        // shutdown after the check still invalidates the cache.
         let revision = context.and_then(|context| {
             let revision = context.cache_revision();
             (mode == InterruptMode::Once && context.is_usable()).then_some(revision)
         });
-        if revision != self.revision || ended_handles() != self.ended_handles {
+        if revision != self.revision || destroyed_handles() != self.destroyed_handles {
             self.forget(revision);
             self.entries.clear();
-            // The first wait of each thread comes here.
+            // Each thread's first wait takes this branch, so this is where the timeline learns of a new thread.
             if let Some(context) = context {
                 context.registry().timeline().check_thread();
             }
@@ -108,22 +110,23 @@ impl WaitCache {
         CachedWait { cache: self, mode, context, next_reader: 0, wait_set: timeline::Event::subject_of(wait_set) }
     }
 
-    /// Call this after reading the cells: a reader raises the revision for a reason to poll before it clears its
-    /// marks, as [`shoal_shm::unread::is_idle`] explains.
+    /// Call this after reading the hot cells. A reader that starts to need polling increments the revision before it
+    /// clears its marks, so the wait sees one or the other. See [`shoal_shm::unread::is_idle`].
     #[inline]
     fn is_outdated(&self, context: &Context) -> bool {
         self.revision.is_some_and(|revision| revision != context.cache_revision())
     }
 
-    /// Moves on to another revision. The caller ensures that none of the current entries stays skipped.
+    /// Adopts a new revision, and drops the earlier lists. The caller ensures that none of the current entries stays
+    /// skipped.
     #[cold]
     fn forget(&mut self, revision: Option<u64>) {
         self.revision = revision;
-        self.ended_handles = ended_handles();
+        self.destroyed_handles = destroyed_handles();
         self.earlier.iter_mut().for_each(Entries::clear);
     }
 
-    /// Continues with the earlier list that has these counts, or else with an empty one or the oldest.
+    /// Switches to the earlier list that has these counts, or else reuses an empty list or the oldest one.
     #[inline(never)]
     fn change_list(&mut self, counts: WaitCounts) {
         let total = counts.readers + counts.guards + counts.events;
@@ -207,6 +210,7 @@ impl CachedWait<'_> {
                 reader.key = key;
                 reader.samples = None;
             }
+            // Skip the reader if a mark is all that can make it ready, and its senders already wake this thread.
             match anchor.idle_stamp.read(revision).map(KnownCell::new) {
                 Some(cell) if words.cell(cell).doorbells() & doorbell != 0 => {
                     reader.skipped = Some((cell, anchor.to_ref(), wanted));
@@ -221,7 +225,7 @@ impl CachedWait<'_> {
         Ok(())
     }
 
-    /// Sets all guard conditions. `look_up` returns `None` for one that has ended with its context.
+    /// Sets all guard conditions. `look_up` returns `None` for one that was destroyed with its context.
     #[inline(never)]
     pub fn set_guards<E>(
         &mut self,
@@ -275,7 +279,7 @@ impl CachedWait<'_> {
             let (anchor, wanted) = look_up(index)?;
             *event = Event { key, skipped: None };
             let Some(entity) = Entity::of(anchor.to_ref(), wanted) else { continue };
-            match context.and_then(|context| idle_until(entity.waitable(), context)) {
+            match context.and_then(|context| topic_state_if_idle(entity.waitable(), context)) {
                 Some(peers) => event.skipped = Some((peers, anchor.to_ref(), wanted)),
                 None => _ = active.add(first + index, entity),
             }
@@ -297,6 +301,7 @@ impl CachedWait<'_> {
             active.report(ready);
         }
         let is_reader = |position: &usize| *position < entries.readers.len();
+        // If only readers are ready, the takes that follow show in the timeline that the wait has returned.
         if !ready.last().is_some_and(is_reader) {
             if let Some(context) = self.context {
                 record_return(context, timeout, ready.first().is_some_and(is_reader));
@@ -311,7 +316,7 @@ impl CachedWait<'_> {
         &self.cache.ready
     }
 
-    /// How many entities the wait has asked.
+    /// How many entities the wait has checked directly.
     pub fn active_count(&self) -> usize {
         self.cache.active.items.len()
     }
@@ -439,8 +444,8 @@ impl Items for CachedWait<'_> {
     }
 }
 
-/// For an event of this context that only a change of its topic can make ready: the state of that topic.
-fn idle_until(item: Waitable<'_>, context: &Context) -> Option<PeersSeen> {
+/// If the item is an event of this context that only a change of its topic can make ready, the topic's current state.
+fn topic_state_if_idle(item: Waitable<'_>, context: &Context) -> Option<PeersSeen> {
     let Waitable::Event(event) = item else { return None };
     event.idle_until().filter(|_| Arc::ptr_eq(event.registry(), context.registry()))
 }

@@ -1,4 +1,6 @@
-//! What a [cache](super::cache) knows of each entry of a wait.
+//! The entries of a wait [cache](super::cache). An idle entry is *skipped*: its field `skipped` has what the wait needs
+//! to notice work without touching the entity. Activating an entry hands its entity to the wait, to be checked
+//! directly. `key` identifies the caller's handle, so that the cache notices when a position has another entity.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use crate::entities::events::PeersSeen;
 use crate::entities::guard_condition::GuardCondition;
 use crate::reading::data_reader::setup::UnreadSamples;
 
-/// How many entries a wait has. The *position* of an entry counts through the three kinds, in this order.
+/// How many entries a wait has. An entry's *position* is its index when the three kinds are listed in this order.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct WaitCounts {
     /// Subscriptions, services and clients.
@@ -28,7 +30,7 @@ pub(super) struct Reader {
     pub(super) key: usize,
     /// `None` while the entry is active.
     pub(super) skipped: Option<(KnownCell, AnchorRef, Wanted)>,
-    /// Known once the reader was active at this position.
+    /// Lets the wait confirm a mark without activating the reader. Set when the reader is first activated.
     pub(super) samples: Option<Arc<UnreadSamples>>,
 }
 
@@ -45,7 +47,7 @@ pub(super) struct Event {
 }
 
 impl Reader {
-    /// The classes that a skipped reader has not read completely.
+    /// The unread marks of a skipped reader. 0 for an active one.
     #[inline]
     pub(super) fn marks(&self, words: SlotWords<'_>) -> u64 {
         let Some((cell, ..)) = self.skipped else { return 0 };
@@ -81,7 +83,7 @@ impl Entries {
         WaitCounts { readers: self.readers.len(), guards: self.guards.len(), events: self.events.len() }
     }
 
-    /// Makes room for `total` entries of any kinds, which is more than there are.
+    /// Reserves room for `total` entries of each kind. `total` must exceed the current number of entries.
     pub(super) fn reserve(&mut self, total: usize) {
         self.readers.reserve(total - self.readers.len());
         self.guards.reserve(total - self.guards.len());
@@ -104,7 +106,8 @@ impl Entries {
         !self.events.is_empty() && self.graph_generation != registry.graph().graph_generation()
     }
 
-    /// Activates the events whose topics have changed. A change moves its topic's generation before that of the graph.
+    /// Activates the events whose topics have changed. None is missed, because a change increments its topic's
+    /// generation before that of the graph.
     #[cold]
     pub(super) fn activate_events(&mut self, registry: &Registry, active: &mut ActiveItems) {
         self.graph_generation = registry.graph().graph_generation();

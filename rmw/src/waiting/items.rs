@@ -1,4 +1,5 @@
-//! What a wait needs of its list of items.
+//! The interface between the wait loop and its list of items. A plain wait checks every item directly: all are *active*
+//! ([`AllActive`]). A [cached](super::cache) wait *skips* idle items, and activates one only when it may be ready.
 
 use std::sync::Arc;
 
@@ -9,10 +10,10 @@ use crate::domain::context::Context;
 use crate::waiting::busy_loop::Progress;
 use crate::waiting::waitable::{Item, Waitable};
 
-/// The items of a wait. A wait asks the active items, and the list watches the skipped ones.
+/// The items of a wait. The wait loop checks the active items itself, and leaves the skipped ones to this trait.
 ///
-/// A skipped item belongs to the waiting context, and its senders wake this thread. So activating it needs no new
-/// preparation for a sleep.
+/// A skipped item belongs to the waiting context, and its senders wake this thread. So it can be activated in the
+/// middle of a wait without registering for wake-ups.
 pub(super) trait Items {
     type Item: Item;
 
@@ -30,6 +31,7 @@ pub(super) trait Items {
         0
     }
 
+    /// Whether a guard condition is among the skipped items.
     fn skips_guard(&self) -> bool {
         false
     }
@@ -45,6 +47,7 @@ pub(super) trait Items {
         false
     }
 
+    /// The state of the skipped subscriptions that are ready, for detecting a busy loop.
     fn progress_of_skipped(&self, _context: &Context) -> Progress {
         Progress::default()
     }
@@ -88,7 +91,7 @@ impl<'a> Items for AllActive<'a> {
 pub(super) struct OtherContexts {
     /// Their doorbells can end the wait, too.
     pub(super) registries: Vec<Arc<Registry>>,
-    /// Keeps the contexts of guard conditions from ending while the thread is parked there.
+    /// Keeps the contexts of guard conditions alive while the thread is parked there.
     pub(super) contexts: Vec<Arc<Context>>,
 }
 
@@ -100,8 +103,8 @@ impl OtherContexts {
 
     #[inline]
     pub(super) fn add(&mut self, registry: &Arc<Registry>, own: &Context) {
-        let is_it = |known| Arc::ptr_eq(known, registry);
-        if !is_it(own.registry()) && !self.registries.iter().any(is_it) {
+        let is_same = |known| Arc::ptr_eq(known, registry);
+        if !is_same(own.registry()) && !self.registries.iter().any(is_same) {
             self.registries.push(registry.clone());
         }
     }

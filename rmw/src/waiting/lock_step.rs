@@ -19,8 +19,8 @@ use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::waitable::{collect_ready, Item, Waitable};
 
-/// Registers the thread as a waiter on each endpoint, also if the thread finds work and never sleeps. A run that begins
-/// later learns from this that the thread spins. After the first wait it is one load for each endpoint.
+/// Registers the thread as a waiter on each endpoint, even if it finds work and never sleeps. A run that begins later
+/// can then tell that an executor serves these endpoints. After the first wait it is one load for each endpoint.
 #[inline]
 pub(super) fn announce(items: &[impl Item], doorbell: DoorbellId) {
     for item in items.iter().map(Item::waitable) {
@@ -30,8 +30,8 @@ pub(super) fn announce(items: &[impl Item], doorbell: DoorbellId) {
     }
 }
 
-/// Waits until an item may be reported, or until the `limit`: the caller's timeout, and when that ends. `None`: the run
-/// is over, or the wait was interrupted or shut down; the caller goes on as usual.
+/// Waits until an item may be reported, or until the wait times out. `limit` is the caller's timeout and its deadline.
+/// `None`: the run is over, or the wait was interrupted or shut down; the caller goes on as usual.
 #[cold]
 pub(super) fn wait(
     gate: &Gate,
@@ -116,6 +116,7 @@ impl Waiter for GatedWait<'_> {
                 }
                 (_, Some(slot)) => interest.endpoints.push((slot, None)),
                 _ if follows_graph(item) => {
+                    // If the item is ready, record an older generation, so that the schedule sees a change at once.
                     let known = generation.wrapping_sub(item.is_ready(self.mode).into());
                     interest.graph = Some(interest.graph.map_or(known, |other| other.min(known)));
                 }

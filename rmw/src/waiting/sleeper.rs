@@ -1,4 +1,6 @@
-//! The sleep of a wait that has found nothing ready: where the thread parks, and what ends the wait without an item.
+//! Puts a thread to sleep whose wait has found nothing ready: registers it for wake-ups, parks it, and computes its
+//! timeout. It also decides how a shutdown ends the wait. The *active* items are those that the wait's cache cannot
+//! skip.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,29 +18,29 @@ use crate::waiting::waitable::{Item, Waitable};
 /// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.
 pub(super) const SHUTDOWN_TRIGGER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A thread that has asked the senders to its items for wake-ups.
+/// A waiting thread that is registered for wake-ups at its items.
 pub(super) struct Sleeper<'a> {
     mode: InterruptMode,
     context: &'a Arc<Context>,
     /// When the wait times out.
-    pub(super) at: Option<Deadline>,
-    /// Whether the context was shut down during an endless wait. `at` then says how long to wait for the guard
-    /// conditions.
+    pub(super) deadline: Option<Deadline>,
+    /// Whether reaching `deadline` counts as `Ready` instead of a timeout. Set if a shutdown gave the wait its
+    /// deadline.
     pub(super) ends_as_ready: bool,
     /// Whether the items include guard conditions. Executors learn of a shutdown through a guard condition that is
-    /// triggered after the shutdown. They treat the time-out of an endless wait as an error, so a shutdown alone must
-    /// not end the wait.
-    is_guarded: bool,
+    /// triggered after the shutdown. They treat the time-out of a wait without a timeout as an error, so a shutdown
+    /// alone must not end the wait.
+    has_guards: bool,
     has_seen_shutdown: bool,
 }
 
-/// Asks the senders to the active items for wake-ups. Returns whether a user's guard condition is among the items.
+/// Registers the thread for wake-ups at the active items. Returns whether a user's guard condition is among the items.
 #[inline(never)]
 fn listen(context: &Arc<Context>, items: &mut impl Items) -> bool {
     let doorbell = items.doorbell();
     let (items, others) = items.with_others();
     let mut waits_for_graph = false;
-    let mut is_guarded = false;
+    let mut has_guards = false;
     for item in items.iter().map(Item::waitable) {
         item.listen(doorbell);
         if let Some(registry) = item.context_registry() {
@@ -46,7 +48,7 @@ fn listen(context: &Arc<Context>, items: &mut impl Items) -> bool {
         }
         let Waitable::Guard(guard) = item else { continue };
         waits_for_graph |= guard.is_graph();
-        is_guarded |= !guard.is_graph();
+        has_guards |= !guard.is_graph();
         if let Some(other) = guard.other_context(context) {
             others.add(other.registry(), context);
             others.contexts.push(other);
@@ -58,7 +60,7 @@ fn listen(context: &Arc<Context>, items: &mut impl Items) -> bool {
             registry.watch_graph();
         }
     }
-    is_guarded
+    has_guards
 }
 
 impl<'a> Sleeper<'a> {
@@ -67,28 +69,28 @@ impl<'a> Sleeper<'a> {
         mode: InterruptMode,
         context: &'a Arc<Context>,
         items: &mut impl Items,
-        at: Option<Deadline>,
+        deadline: Option<Deadline>,
     ) -> Self {
         let has_active_guard = !items.active().is_empty() && listen(context, items);
-        let is_guarded = has_active_guard || items.skips_guard();
-        Sleeper { mode, context, at, ends_as_ready: false, is_guarded, has_seen_shutdown: false }
+        let has_guards = has_active_guard || items.skips_guard();
+        Sleeper { mode, context, deadline, ends_as_ready: false, has_guards, has_seen_shutdown: false }
     }
 
-    /// After a shutdown, shortens a wait without guard conditions, and gives an endless one with them a time limit.
-    /// rclpy's handler of SIGTERM triggers a guard condition
-    /// first, and then shuts down. A thread that is back in its wait in between misses the trigger. Executors check the
-    /// context after each wait, so ending the wait without a ready item is enough to inform them.
+    /// Reacts to a shutdown. A wait without guard conditions ends at the shutdown's deadline. A wait with guard
+    /// conditions normally ends by a trigger, but gets a time limit if it has none: rclpy's SIGTERM handler triggers
+    /// first and then shuts down, so a thread that is already back in its wait gets no second trigger. Executors check
+    /// the context after each wait, so returning without a ready item is enough to inform them.
     ///
     /// # Errors
     /// The domain's registry file was truncated, so no other process could end this wait any more.
     #[cold]
     pub(super) fn on_context_ended(&mut self, now: Deadline) -> Result<()> {
-        let Some(end) = self.context.end_of_waits() else { return self.context.check_intact() };
+        let Some(end) = self.context.shutdown_deadline() else { return self.context.check_intact() };
         self.has_seen_shutdown = true;
-        if !self.is_guarded {
-            self.at = Some(self.at.map_or(end, |at| at.min(end)));
-        } else if self.at.is_none() && self.mode == InterruptMode::Once {
-            self.at = Some(now.plus(SHUTDOWN_TRIGGER_TIMEOUT));
+        if !self.has_guards {
+            self.deadline = Some(self.deadline.map_or(end, |at| at.min(end)));
+        } else if self.deadline.is_none() && self.mode == InterruptMode::Once {
+            self.deadline = Some(now.plus(SHUTDOWN_TRIGGER_TIMEOUT));
             self.ends_as_ready = true;
         }
         self.context.check_intact()
@@ -97,9 +99,9 @@ impl<'a> Sleeper<'a> {
     /// Whether an item is ready, or the wait has to react to a shutdown or an interruption.
     #[inline(always)]
     fn must_stay_awake(&self, items: &impl Items) -> bool {
-        self.context.is_shut_down() && !self.has_seen_shutdown
+        (self.context.is_shut_down() && !self.has_seen_shutdown)
             || self.mode.would_interrupt()
-            || !items.active().is_empty() && is_any_ready(self.mode, items.active())
+            || (!items.active().is_empty() && is_any_ready(self.mode, items.active()))
             || items.is_skipped_item_due(self.context)
     }
 
@@ -110,7 +112,7 @@ impl<'a> Sleeper<'a> {
         let own = self.context.registry().park_at(items.doorbell());
         if items.others().registries.is_empty() {
             if self.may_sleep(items) {
-                let end = if items.active().is_empty() { self.at } else { self.wake_up_time(items.active()) };
+                let end = if items.active().is_empty() { self.deadline } else { self.wake_up_time(items.active()) };
                 self.context.read_ahead().sleep(self.context.registry(), &own, items.doorbell(), end);
             }
         } else {
@@ -138,7 +140,7 @@ impl<'a> Sleeper<'a> {
     /// become ready by themselves. Call this after [`may_sleep`](Self::may_sleep), which updates the items' times.
     #[inline(never)]
     fn wake_up_time(&self, items: &[impl Item]) -> Option<Deadline> {
-        let mut earliest = self.at;
+        let mut earliest = self.deadline;
         let mut include = |time: Deadline| earliest = Some(earliest.map_or(time, |earliest| earliest.min(time)));
         let mut needs_sweeps = false;
         for item in items.iter().map(Item::waitable) {

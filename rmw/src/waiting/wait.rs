@@ -4,7 +4,8 @@
 //! 1. A waiter marks itself as parked, executes a fence, checks every item, and only then sleeps on the word's value.
 //! 2. The thread that makes an item ready marks it, executes a fence, and checks whether a waiter is parked.
 //!
-//! So one of the two sees the other. Nothing is consumed before the wait ends, and only what is reported is consumed.
+//! So one of the two sees the other. A wait consumes only what it reports, such as a trigger, and only when it returns.
+//! It checks its *active* items directly; a [cache](super::cache) may *skip* the others with a cheaper test.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,7 +24,7 @@ use crate::waiting::sleeper::{Sleeper, SHUTDOWN_TRIGGER_TIMEOUT};
 use crate::waiting::waitable::{collect_ready, Item, Waitable};
 use crate::waiting::{busy_loop, lock_step};
 
-/// How often the wait polls the guard conditions.
+/// How often [`wait_without_context`] polls the guard conditions.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Waits until an item is ready or the time is over. `ready[i]` says whether `items[i]` is.
@@ -48,8 +49,8 @@ pub fn wait(
     wait_in(InterruptMode::Once, context, items, ready, timeout)
 }
 
-/// Like [`wait`], with a choice of what an interruption does. [`Outcome::Interrupted`] comes before items that are
-/// ready, and consumes nothing. The outcome of a stream comes after items that are ready.
+/// Like [`wait`], with a choice of what an interruption does. [`Outcome::Interrupted`] takes precedence over ready
+/// items, and consumes nothing. Ready items take precedence over the end of a stream.
 ///
 /// # Errors
 /// The same as for [`wait`].
@@ -68,7 +69,8 @@ pub fn wait_in(
     Ok(outcome)
 }
 
-/// Records the end of a wait in the timeline. That is needless if only takes follow.
+/// Records the return of a wait in the timeline, from which `shoal` computes callback times. `has_takes`: the caller
+/// has messages to take besides its other work. If it only has takes, it need not call this.
 #[inline(never)]
 pub(super) fn record_return(context: &Context, timeout: Option<Duration>, has_takes: bool) {
     if has_takes {
@@ -87,7 +89,7 @@ pub(super) fn wait_for(
 ) -> Result<Outcome> {
     context.check_not_forked()?;
     if mode == InterruptMode::UntilResumed {
-        // A caller that asks why a wait ended wants to know of streams that end.
+        // This mode also reports the ends of streams, so the subscriptions must track them.
         for item in items.active() {
             item.waitable().watch_streams();
         }
@@ -105,7 +107,7 @@ pub(super) fn wait_for(
         if !context.is_usable() {
             sleeper.on_context_ended(now)?;
         }
-        if sleeper.at.is_some_and(|end| end <= now) {
+        if sleeper.deadline.is_some_and(|end| end <= now) {
             if slow_wait.is_none() {
                 context.registry().timeline().record(Step::Poll, items.wait_set(), now.nanos());
             }
@@ -116,7 +118,7 @@ pub(super) fn wait_for(
             context.registry().timeline().record(Step::Wait, items.wait_set(), now.nanos());
             SlowWait::begin_at(now)
         });
-        if !slow_wait.poll(sleeper.at, || !sleeper.may_sleep(items)) {
+        if !slow_wait.poll(sleeper.deadline, || !sleeper.may_sleep(items)) {
             sleeper.sleep(items);
         }
     };
@@ -184,15 +186,15 @@ fn check(mode: InterruptMode, context: &Context, items: &mut impl Items, limit: 
         items.with_results().1.fill(false);
         return Some(Outcome::Interrupted);
     }
-    let of_skipped = items.collect_skipped(context).then_some(Outcome::Ready);
+    let skipped_outcome = items.collect_skipped(context).then_some(Outcome::Ready);
     if items.active().is_empty() {
-        return of_skipped;
+        return skipped_outcome;
     }
-    ask_active_items(mode, items).or(of_skipped)
+    check_active_items(mode, items).or(skipped_outcome)
 }
 
 #[inline(never)]
-fn ask_active_items(mode: InterruptMode, items: &mut impl Items) -> Option<Outcome> {
+fn check_active_items(mode: InterruptMode, items: &mut impl Items) -> Option<Outcome> {
     let (items, ready) = items.with_results();
     if items.iter().any(|item| item.waitable().needs_sweeps()) {
         sweep(items);
@@ -222,7 +224,8 @@ fn sweep(items: &[impl Item]) {
     for registry in
         items.iter().map(Item::waitable).filter(Waitable::needs_sweeps).filter_map(|item| item.context_registry())
     {
-        if std::mem::replace(&mut swept, Arc::as_ptr(registry)) != Arc::as_ptr(registry) {
+        if swept != Arc::as_ptr(registry) {
+            swept = Arc::as_ptr(registry);
             registry.sweep();
         }
     }

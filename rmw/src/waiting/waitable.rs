@@ -27,8 +27,8 @@ pub enum Waitable<'a> {
     Service(&'a Service),
     /// A response can be taken.
     Client(&'a Client),
-    /// The guard condition is triggered. The wait clears the condition when it reports it. The exception is the credit
-    /// condition of a stream, which stays set as long as the publisher may send more chunks.
+    /// The guard condition is triggered. The wait clears the condition when it reports it. The exception is a stream's
+    /// flow-control condition, which stays set as long as the publisher may send more chunks.
     Guard(&'a GuardCondition),
     /// The event has a status change that was not taken yet. If the event has a callback, the callback was called for
     /// that change and has returned.
@@ -73,6 +73,7 @@ impl<'a> Waitable<'a> {
         }
     }
 
+    /// Like `is_ready`, but consumes a trigger or a new stream event, so that it is reported only once.
     #[inline(always)]
     fn report(&self, mode: InterruptMode) -> Report {
         let ready = match self {
@@ -160,8 +161,7 @@ fn reader_with_streams(subscription: &Subscription) -> Option<&DataReader> {
 /// Checks a subscription for a caller that handles streams: the result is samples, a stream event, or nothing.
 #[cold]
 fn report_stream(subscription: &Subscription, reader: &DataReader) -> Report {
-    // Ask for samples first. Then the check below also finds the end of a day (a publisher's session) that comes before
-    // these samples.
+    // Check for samples first, so that the next call also sees an end of day that precedes these samples.
     let has_data = subscription.has_data();
     match reader.outcome_before_samples() {
         Some(outcome) => Report::Stream(outcome),

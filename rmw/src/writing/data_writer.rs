@@ -525,6 +525,6 @@ impl Drop for DataWriter {
             self.memory(state, 0).end_history();
         }
         // The context keeps the ring until the readers have read it.
-        self.context.retire_writer(self.info.slot, self.take_memory(state));
+        self.context.close_writer(self.info.slot, self.take_memory(state));
     }
 }

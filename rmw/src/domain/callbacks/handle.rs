@@ -19,8 +19,8 @@ impl CallbackHandle {
         Self { id: context.callbacks().new_id(slot, kind), context: context.clone() }
     }
 
-    /// Sets (`Some`) or clears (`None`) the callback. Returns once no call of the earlier callback runs, unless the
-    /// caller is in that call.
+    /// Sets (`Some`) or clears (`None`) the callback. Blocks until a running call of the old callback has returned,
+    /// unless the caller is inside that call.
     ///
     /// # Errors
     /// The context was shut down (clearing still works) or belongs to the parent of this forked process, or no thread

@@ -32,20 +32,23 @@ pub(crate) struct ArrivalCount {
 }
 
 /// How many messages have arrived at a reader. A thread adds a message under the reader's lock, before it clears the
-/// message's mark. So the total of a reader without marks is complete, and any thread can read it without the lock.
+/// message's unread mark. So the total of a reader without marks is up to date, and can be read without the lock.
+///
+/// An events executor takes once for each arrival that the callback reports. If that take fails and the sample stays
+/// unread, the executor would lag by one sample forever. To prevent that, each failed take is later added to the total
+/// as one more arrival (a repeat).
 #[derive(Default)]
 pub(crate) struct ArrivalTotal {
     total: AtomicU64,
-    /// How many takes have failed whose reports were not repeated yet. An events executor takes once for each report,
-    /// so it would stay behind by that many if the samples are still unread.
+    /// How many failed takes have not been repeated yet.
     pending_repeats: AtomicU64,
-    /// When the next repetition is due, in ns of CLOCK_MONOTONIC.
+    /// When the next repeat is due, in ns of CLOCK_MONOTONIC.
     repeat_at: AtomicU64,
-    /// The reader's progress at the last failure.
-    failed_at: AtomicU64,
+    /// The reader's `progress` at the last failed take.
+    progress_at_failure: AtomicU64,
 }
 
-/// The time between two repeated reports, in nanoseconds. An executor logs each take that fails.
+/// The time between two repeats, in nanoseconds. It is long because an executor logs each take that fails.
 const REPEAT_PERIOD_NS: u64 = 1_000_000_000;
 
 impl ArrivalTotal {
@@ -57,14 +60,14 @@ impl ArrivalTotal {
         self.total.store(self.get().saturating_add(count), Ordering::Relaxed);
     }
 
-    /// Makes the callback report one more arrival later. `progress` is a number that successful takes change. The
-    /// caller holds the reader's lock.
+    /// Schedules a repeat. `progress` is a number that each successful take changes. The caller holds the reader's
+    /// lock.
     #[cold]
     pub(crate) fn record_failed_take(&self, registry: &Registry, progress: u64) {
-        self.failed_at.store(progress, Ordering::Relaxed);
+        self.progress_at_failure.store(progress, Ordering::Relaxed);
         if self.pending_repeats.fetch_add(1, Ordering::Relaxed) == 0 {
             self.repeat_at.store(mono_ns() + REPEAT_PERIOD_NS, Ordering::Relaxed);
-            // The thread has to limit its sleep.
+            // Wake the callback thread, so that it sets its timeout to `repeat_at`.
             wake_thread(registry);
         }
     }
@@ -74,22 +77,21 @@ impl ArrivalTotal {
         (self.pending_repeats.load(Ordering::Relaxed) > 0).then(|| self.repeat_at.load(Ordering::Relaxed))
     }
 
-    /// Repeats the report of one failed take, or of all if a take has succeeded since. The caller holds the reader's
-    /// lock.
+    /// Adds one due repeat to the total, or all if a take has succeeded since. The caller holds the reader's lock.
     pub(crate) fn repeat_if_due(&self, progress: u64) {
         if self.next_repetition().is_none_or(|time| mono_ns() < time) {
             return;
         }
-        let has_recovered = progress != self.failed_at.load(Ordering::Relaxed);
+        let has_recovered = progress != self.progress_at_failure.load(Ordering::Relaxed);
         let count = if has_recovered { self.pending_repeats.load(Ordering::Relaxed) } else { 1 };
         self.pending_repeats.fetch_sub(count, Ordering::Relaxed);
         self.repeat_at.store(mono_ns() + REPEAT_PERIOD_NS, Ordering::Relaxed);
         self.add(count);
     }
 
-    /// The total, if the reader in this slot has no marks. The total is stored and loaded in the same order as a reason
-    /// to poll, so the argument and the model of [`unread::is_idle`] cover it. Such a reader has nothing to take, so
-    /// its repetitions can wait for its next sample.
+    /// The total, if the reader has no unread marks. The total is stored before the marks are cleared and loaded after
+    /// they are read, which is the order that [`unread::is_idle`] proves correct. Pending repeats are ignored: a reader
+    /// without marks has nothing to take, so they can wait for its next sample.
     pub(crate) fn if_drained(&self, registry: &Registry, reader: SlotId) -> Option<u64> {
         let cell = registry.graph().hot(reader.index)?;
         unread::is_idle(cell.pending(), cell.draining(), []).then(|| self.get())
@@ -110,8 +112,9 @@ pub(crate) trait Countable: Send + Sync {
     /// [`Callbacks`] or call a callback.
     fn count_arrivals(&self) -> ArrivalCount;
 
-    /// Returns how many have arrived in total. Adds to `times` when the unread messages after the first `reported`
-    /// arrivals were sent, in ns of CLOCK_MONOTONIC and in any order. It may also add the times of older messages.
+    /// Returns how many have arrived in total. Appends to `times` the send times of the unread messages that follow the
+    /// first `reported` arrivals, in ns of CLOCK_MONOTONIC and in any order. It may also add the times of older
+    /// messages.
     fn count_with_send_times(&self, _reported: u64, _times: &mut Vec<u64>) -> u64 {
         self.count_arrivals().arrived
     }
@@ -122,8 +125,8 @@ pub(crate) trait Countable: Send + Sync {
         Some((self.count_arrivals(), self.next_due_time().is_some()))
     }
 
-    /// How many arrivals a count would find, if the entity is idle: nothing is left to count, and neither time nor a
-    /// sweep can change that. An implementation takes no lock.
+    /// The total of arrivals, if the entity is idle: it has no uncounted arrival, and neither the passing of time nor
+    /// the death of a peer can cause one. An implementation takes no lock.
     fn total_if_idle(&self) -> Option<u64> {
         None
     }
@@ -156,7 +159,7 @@ pub(crate) trait QueueDepth: Send + Sync {
     fn set_keeps_all(&self, on: bool);
 }
 
-/// How long a thread that has sent a message waits for the receiving reader's lock, to count arrivals. Another thread
+/// How long a sender waits for the lock of a reader in its own context, to count that reader's arrivals. Another thread
 /// may hold that lock while it takes a long message.
 pub(crate) const COUNT_LOCK_TIMEOUT: Duration = Duration::from_micros(50);
 

@@ -13,11 +13,12 @@ use crate::domain::callbacks::interface::wake_thread;
 use crate::domain::context::Context;
 
 thread_local! {
-    /// The endpoints to which this thread has sent something, and whose callbacks it has still to call.
+    /// The endpoints to which this thread has sent something, and whose callbacks it has not called yet.
     static SENT_TO: RefCell<SmallVec<[SlotId; 8]>> = RefCell::default();
 }
 
-/// Whether any thread has ever added to its list. In a library, reading a thread-local value takes a function call.
+/// Whether any thread has ever added to `SENT_TO`. Checked first, because in a shared library each access to a
+/// thread-local costs a function call.
 static IS_USED: AtomicBool = AtomicBool::new(false);
 
 /// Records that this thread has sent something to an endpoint of its own context that has a callback. Returns false if

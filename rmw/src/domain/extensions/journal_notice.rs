@@ -1,5 +1,4 @@
-//! A notice: a file next to a publisher's shared-memory files that tells subscriptions where the publisher's journal
-//! is.
+//! A notice: a file in the domain's directory that tells subscriptions where a publisher's journal is.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -11,7 +10,6 @@ use shoal_shm::segment::{DomainDir, OpenError};
 
 use crate::values::error::{Error, Result};
 
-/// The contents of a notice file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notice {
     pub(crate) journal: u64,
@@ -76,7 +74,6 @@ pub(crate) fn is_shortage(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM))
 }
 
-/// Deletes the notice of a publisher.
 pub(crate) fn remove(dir: &DomainDir, context: u64, endpoint: u32) {
     let _ = dir.unlink(&name(context, endpoint));
 }

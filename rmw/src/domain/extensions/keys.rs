@@ -1,8 +1,9 @@
-//! What the processes of a domain agree on about topics with keys.
+//! What all processes must agree on for topics with keys: the layout of a key table, and which fields form the key.
 //!
 //! A keyed publisher has a *key table* besides its ring: a [table of rings](shoal_shm::responses) with one small ring
 //! for each key, which holds copies of that key's newest samples. The body of a copy begins with a word, the sample's
-//! sequence number in the publisher's ring. `docs/internals/protocols.md` has the protocol.
+//! sequence number in the publisher's ring. `docs/internals/protocols.md` has the protocol. Programs without type
+//! supports learn the key fields from a note.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,7 @@ use crate::values::messages::TypeInfo;
 /// count of dropped samples.
 pub const MAX_KEYS: usize = 65_535;
 
-/// The entry of the key table whose ring has the [`Drops`] in the header of its newest sample.
+/// The entry of the key table that belongs to no key. The slot header of its newest sample encodes the [`Drops`].
 pub(crate) const DROPS_ENTRY: usize = 0;
 
 /// The samples that a publisher has removed from its key table for lack of room, although no newer sample of their key
@@ -41,7 +42,6 @@ impl Drops {
     }
 }
 
-/// The name of the note that describes the keys of a type.
 fn note_name(type_name: &str) -> String {
     format!("keys{:016x}", match_key("", type_name, &TypeHash::NONE))
 }
@@ -60,30 +60,30 @@ impl Context {
     }
 
     /// The key fields of a topic's type, as the process of one of its endpoints describes them, or else as the type is
-    /// installed. `None`: the type has no key, or its definition is not at hand.
+    /// installed. `None`: the type has no key, or its definition is not available.
     ///
-    /// The type hash does not cover `@key`, so the descriptions may differ. Those of publishers come first.
+    /// The type hash does not cover `@key`, so the descriptions may differ. A publisher's description takes precedence.
     pub fn key_fields(&self, topic: &str, ty: &TypeInfo) -> Option<KeyFields> {
         let mut contexts = BTreeSet::new();
         if self.is_usable() {
             let key = match_key(topic, &ty.name, &ty.hash);
-            for (rank, kind) in [Kind::Publisher, Kind::Subscription].into_iter().enumerate() {
+            for (precedence, kind) in [Kind::Publisher, Kind::Subscription].into_iter().enumerate() {
                 self.registry().graph().for_each_matching(kind, TopicHash::of(topic), key, &mut |found| {
-                    contexts.insert((rank, found.hot.ctx_id()));
+                    contexts.insert((precedence, found.hot.ctx_id()));
                 });
             }
         }
         let name = note_name(&ty.name);
         let read = |(_, context)| postcard::from_bytes(&read_note(self.dir(), context, &name)?).ok();
-        contexts.into_iter().filter_map(read).find(|keys| fits(keys, ty)).or_else(|| installed_keys(ty))
+        contexts.into_iter().filter_map(read).find(|keys| matches_hash(keys, ty)).or_else(|| installed_keys(ty))
     }
 }
 
 /// The key fields of a type in the packages of `AMENT_PREFIX_PATH`.
 pub fn installed_keys(ty: &TypeInfo) -> Option<KeyFields> {
-    idl::installed_keys(&idl::prefixes(), &ty.name).filter(|keys| fits(keys, ty))
+    idl::installed_keys(&idl::prefixes(), &ty.name).filter(|keys| matches_hash(keys, ty))
 }
 
-fn fits(keys: &KeyFields, ty: &TypeInfo) -> bool {
+fn matches_hash(keys: &KeyFields, ty: &TypeInfo) -> bool {
     !ty.hash.is_known() || keys.model().hash() == ty.hash
 }

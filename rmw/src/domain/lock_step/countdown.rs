@@ -1,13 +1,14 @@
-//! Whether the waits of a thread count down to a moment of the wall clock, as they do for a wall timer. The answer
-//! changes nothing in a run. It only makes the player warn.
+//! Detects wall timers in a lock-step run. They make a run unrepeatable, so the player warns of them. The result has no
+//! effect on the schedule.
 //!
-//! The middleware sees no timers, only the timeouts of waits. A caller with a deadline computes each timeout between
-//! two waits. So from one wait to the next, its timeout shrinks by at least the time that the first wait took, and by
-//! at most the time since the wait before that. A loop around `spin_once(timeout)` breaks this rule.
+//! The middleware sees no timers, only the timeouts of waits. An executor with a wall timer computes `deadline - now`
+//! between two waits, so its timeouts count down: each is shorter than the previous one by at least the duration of the
+//! previous wait, and by at most the time since the wait before that one ended. A loop around `spin_once(timeout)` does
+//! not follow this pattern.
 
 use std::time::{Duration, Instant};
 
-/// So many shrinking timeouts in a row are no accident, although rclpy's timeouts vary with the time that it computes.
+/// This many shrinking timeouts in a row are no coincidence, even with rclpy, whose timeouts vary with its own delays.
 const MIN_STREAK: u32 = 16;
 
 /// A wait with a timeout.
@@ -29,15 +30,15 @@ impl TimedWait {
 #[derive(Default)]
 pub(super) struct Countdown {
     last: Option<TimedWait>,
-    /// The end of the thread's wait before `last`, if the run has seen that.
+    /// When the wait before `last` ended, if known. The timeout of `last` was computed after this time.
     computed_after: Option<Instant>,
     /// The end of the thread's last wait.
     ended: Option<Instant>,
     /// How many waits in a row have counted down.
     streak: u32,
     has_timeouts: bool,
-    /// A timeout has broken the rule.
-    has_started_over: bool,
+    /// At least one timeout did not fit a countdown.
+    has_mismatch: bool,
 }
 
 impl Countdown {
@@ -64,6 +65,7 @@ impl Countdown {
             self.streak = 0;
             return;
         }
+        // The bounds on how much the timeout shrinks in a countdown, as the module's comment explains.
         let least = self.ended.map_or(Duration::ZERO, |ended| ended.duration_since(last.began));
         let most = self.computed_after.map_or(Duration::MAX, |after| next.began.duration_since(after));
         let shrunk = last.timeout.saturating_sub(next.timeout);
@@ -71,7 +73,7 @@ impl Countdown {
             self.streak += 1;
         } else {
             self.streak = 0;
-            self.has_started_over = true;
+            self.has_mismatch = true;
         }
     }
 
@@ -80,9 +82,9 @@ impl Countdown {
         self.streak >= MIN_STREAK
     }
 
-    /// Whether the thread has timeouts, and all of them fit a deadline.
+    /// Whether the thread has timeouts, and all of them fit a countdown.
     pub(super) fn is_possible(&self) -> bool {
-        self.has_timeouts && !self.has_started_over
+        self.has_timeouts && !self.has_mismatch
     }
 }
 

@@ -1,6 +1,6 @@
 //! The gate of a context: where its threads wait during a lock-step run until the schedule chooses them. Such a run
 //! lets one thread of the domain work at a time. The player gives each context turns, in which the context may handle
-//! messages.
+//! messages. The gate does the locking, sleeping and system calls; the [`Schedule`] makes the decisions.
 
 use std::time::{Duration, Instant};
 
@@ -15,15 +15,17 @@ use super::schedule::{Next, Schedule};
 use super::thread::Awaited;
 use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 
-/// How often a context inspects its threads during a long run. The player asks for one more inspection at the end.
+/// How often a context checks `/proc` for threads that work outside the run's control. The player requests one more
+/// inspection at the end of the run.
 const INSPECTION_PERIOD: Duration = Duration::from_secs(1);
 
-/// What a thread may report to its user.
+/// Which ready items a wait may return to its caller.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     /// The thread is chosen to run. It may report this endpoint, and everything that is not an endpoint.
     Turn(Option<SlotId>),
-    /// No turn is open: only what does not depend on the run, such as the guard condition of Ctrl-C.
+    /// No turn is open. The thread may report only what does not depend on the run, such as the guard condition of
+    /// Ctrl-C.
     BetweenTurns,
 }
 
@@ -36,6 +38,7 @@ pub(crate) trait Waiter {
     fn doorbell(&self) -> DoorbellId;
     /// When the wait times out.
     fn deadline(&self) -> Option<Instant>;
+    /// What the thread waits for.
     fn interest(&self) -> Awaited;
     /// Whether the thread has to leave the gate at once, for example after a shutdown.
     fn must_leave(&self) -> bool;
@@ -47,7 +50,7 @@ pub(crate) trait Waiter {
 pub(crate) enum GateResult<T> {
     Found(T),
     TimedOut,
-    /// The run is over, or the waiter had to leave. The caller goes on as without a run.
+    /// The run is over, or the waiter had to leave. The caller continues with an ordinary wait.
     Released,
 }
 
@@ -64,7 +67,7 @@ pub enum StepState {
     Ended,
 }
 
-/// Holds the threads of one context during a run. Outside a run no wait or take touches it.
+/// Blocks the threads of one context during a run. Outside a run, no wait or take accesses it.
 #[derive(Default)]
 pub(crate) struct Gate(Mutex<State>);
 
@@ -99,7 +102,7 @@ impl State {
         Some((schedule, turn))
     }
 
-    /// Reports the concerns, closes the turn, and wakes the player.
+    /// Closes the turn and wakes the player. Also passes on the concerns: signs that the run may not be repeatable.
     fn finish(&mut self, registry: &Registry, now: Instant, turn: Turn, end: TurnEnd) {
         let report = registry.turns().report_cell(registry.context_index());
         let (Some(schedule), Some(cell), Some(report)) = (&mut self.schedule, registry.own_turn_cell(), report) else {
@@ -127,60 +130,60 @@ impl State {
     }
 }
 
-/// What a waiting thread has to do after one call of `Gate::ask`.
-enum Answer<T> {
+/// The result of `Gate::try_pass`.
+enum Attempt<T> {
     Leave(GateResult<T>),
-    /// Ask again after a wake-up, or after this time.
+    /// Try again after a wake-up, or after this time.
     Sleep(Duration),
 }
 
 impl Gate {
     /// Waits until the waiter has something to report within its scope, or until it times out.
     pub(crate) fn pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> GateResult<W::Found> {
-        let (mut parked, mut slow_wait) = (None, None);
+        let mut parked = None;
+        let mut slow_wait = None;
         loop {
-            let longest = match self.ask(registry, waiter) {
-                Answer::Sleep(longest) => longest,
-                Answer::Leave(passed) => {
+            let max_sleep = match self.try_pass(registry, waiter) {
+                Attempt::Sleep(max_sleep) => max_sleep,
+                Attempt::Leave(passed) => {
                     adaptive_spin::end_wait(slow_wait, matches!(passed, GateResult::Found(_)));
                     return passed;
                 }
             };
-            let left = waiter.deadline().map_or(longest, |end| end.saturating_duration_since(Instant::now()));
+            let left = waiter.deadline().map_or(max_sleep, |end| end.saturating_duration_since(Instant::now()));
             let may_poll = slow_wait.is_none() && !has_open_turn(registry);
             match parked.take() {
+                // Before the first sleep, poll briefly for the next turn.
                 None if may_poll && slow_wait.insert(SlowWait::for_turn()).poll(None, || has_open_turn(registry)) => {}
-                // The thread parks, and then calls `ask` once more. So any change
-                // after that call wakes the thread.
+                // Park, and try once more before sleeping, so that any change after that attempt wakes the thread.
                 None => parked = Some(registry.park_at(waiter.doorbell())),
-                Some(parked) => drop(parked.sleep(Some(Deadline::after(left.min(longest))))),
+                Some(parked) => drop(parked.sleep(Some(Deadline::after(left.min(max_sleep))))),
             }
         }
     }
 
-    fn ask<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> Answer<W::Found> {
+    fn try_pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> Attempt<W::Found> {
         let id = this_thread();
-        // If this thread has checked whether all other threads sleep: the schedule's change count before that check,
-        // and the result.
-        let mut checked = None;
+        // The result of `all_asleep` in the previous iteration, with the schedule's change count from before it.
+        let mut sleep_check = None;
         loop {
             let must_leave = waiter.must_leave();
             let mut state = self.0.lock();
-            let Some((schedule, turn)) = state.current(registry) else { return Answer::Leave(GateResult::Released) };
+            let Some((schedule, turn)) = state.current(registry) else { return Attempt::Leave(GateResult::Released) };
             let now = Instant::now();
             if must_leave {
                 schedule.leave(registry, now, id);
-                return Answer::Leave(GateResult::Released);
+                return Attempt::Leave(GateResult::Released);
             }
             if !schedule.is_waiting(id) {
                 schedule.arrive(registry, id, waiter.doorbell(), waiter.interest());
             }
-            let has_check_failed = checked.take().is_some_and(|(changes, sleepers): (u64, Option<Vec<_>>)| {
+            let is_any_thread_working = sleep_check.take().is_some_and(|(changes, sleepers): (u64, Option<Vec<_>>)| {
                 !sleepers.is_some_and(|sleepers| schedule.accept_sleepers(changes, &sleepers))
             });
             let has_timed_out = waiter.deadline().is_some_and(|end| end <= now);
             let is_open = registry.own_turn_cell().is_some_and(|cell| cell.end_of(turn).is_none());
-            let longest = match is_open.then(|| schedule.next(registry, now, turn, id)) {
+            let max_sleep = match is_open.then(|| schedule.next(registry, now, turn, id)) {
                 Some(Next::Run(endpoint)) => {
                     let found = waiter.collect(Scope::Turn(endpoint));
                     // A wait that times out in its turn keeps the turn, because the caller may have a timer to run.
@@ -189,7 +192,7 @@ impl Gate {
                         continue;
                     }
                     schedule.start(registry, now, id, endpoint);
-                    return Answer::Leave(found.map_or(GateResult::TimedOut, GateResult::Found));
+                    return Attempt::Leave(found.map_or(GateResult::TimedOut, GateResult::Found));
                 }
                 Some(Next::Finish(end)) => {
                     state.finish(registry, now, turn, end);
@@ -198,27 +201,28 @@ impl Gate {
                 None => match waiter.collect(Scope::BetweenTurns) {
                     Some(found) => {
                         schedule.leave(registry, now, id);
-                        return Answer::Leave(GateResult::Found(found));
+                        return Attempt::Leave(GateResult::Found(found));
                     }
                     None => CHECK_PERIOD,
                 },
-                Some(Next::Watch(_)) if has_check_failed => schedule.watch_period(now),
-                Some(Next::Watch(changes)) => {
+                Some(Next::CheckAsleep(_)) if is_any_thread_working => schedule.watch_period(now),
+                Some(Next::CheckAsleep(changes)) => {
+                    // Unlock first: a thread that is blocked on this lock would count as asleep.
                     drop(state);
-                    checked = Some((changes, all_asleep()));
+                    sleep_check = Some((changes, all_asleep()));
                     continue;
                 }
-                Some(Next::Hold) => CHECK_PERIOD,
+                Some(Next::Wait) => CHECK_PERIOD,
             };
             if has_timed_out {
                 schedule.leave(registry, now, id);
-                return Answer::Leave(GateResult::TimedOut);
+                return Attempt::Leave(GateResult::TimedOut);
             }
-            return Answer::Sleep(longest);
+            return Attempt::Sleep(max_sleep);
         }
     }
 
-    /// The calling thread creates a node.
+    /// Records the other threads of the process, if this is the context's first node.
     pub(crate) fn on_node_created(&self) {
         self.0.lock().early_threads.get_or_insert_with(|| other_threads().unwrap_or_default());
     }

@@ -4,7 +4,7 @@
 //! The order has two levels.
 //! 1. The player (in `tools/client`) gives turns to contexts that have unread messages, in the order of their
 //!    node names. A step is over when no context has any. [`shoal_shm::turn`] has this protocol.
-//! 2. Within its turn, a context ([`gate`]) lets one waiting thread go at a time, with one message source. It finishes
+//! 2. Within its turn, a context ([`gate`]) releases one waiting thread at a time, with one message source. It finishes
 //!    the turn when no thread works and no waiting thread has anything to do.
 //!
 //! # Why a run is repeatable
@@ -20,13 +20,13 @@
 //! publishers drop none of them while shared memory has room. If a step does not fit, the run fails.
 //!
 //! # Why no node stays blocked
-//! A thread never sleeps in the gate for longer than [`CHECK_PERIOD`](shoal_shm::turn::CHECK_PERIOD). After that
-//! it asks the kernel whether the player lives. No lock is shared between processes.
+//! A thread never sleeps in the gate for longer than [`CHECK_PERIOD`](shoal_shm::turn::CHECK_PERIOD). After that it
+//! checks whether the player is alive. No lock is shared between processes.
 //!
 //! # Why no wrong result is silent
 //! Real nodes break the assumption above: they have threads of their own, wall timers and sleeps. A run cannot control
 //! those, and does not try to. Each context reports what it notices as *concerns*, and the player adds what it sees in
-//! the registry. Nothing of this changes the order of a run; it only becomes a warning that names the node.
+//! the registry. None of this changes the order of a run; it only becomes a warning that names the node.
 //!
 //! Start with `gate`, where threads wait, and then read `schedule`, which chooses the next thread.
 

@@ -1,4 +1,4 @@
-//! What the threads of this process do, according to `/proc`.
+//! Reads from `/proc` whether the threads of this process are running or sleeping, for a lock-step run.
 //!
 //! Events executors and multi-threaded executors run callbacks in threads that do not return to a wait of the
 //! middleware. Only the kernel knows when those threads are done.
@@ -14,11 +14,11 @@ pub(super) type ThreadId = u32;
 /// What a sleeping thread waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sleep {
-    /// Another thread: it sleeps on a mutex or a condition variable, without a timeout.
+    /// Another thread: a mutex or a condition variable, without a timeout.
     ForThread,
     /// The same with a timeout.
     ForThreadOrTimeout,
-    /// The end of `sleep`.
+    /// The passing of time, as in `nanosleep`.
     ForTime,
     /// Anything else, such as a file.
     Other,
@@ -29,7 +29,7 @@ pub(super) enum Sleep {
 /// A thread of this process at one moment.
 pub(super) struct ThreadSnapshot {
     pub(super) id: ThreadId,
-    /// How often the thread has left the CPU.
+    /// The thread's number of context switches.
     pub(super) switches: u64,
     /// `None`: the thread runs.
     pub(super) sleep: Option<Sleep>,
@@ -37,8 +37,8 @@ pub(super) struct ThreadSnapshot {
 
 /// The other threads of this process, except those of the middleware.
 ///
-/// `early` are the threads that existed before the first node. One of them is left out while it runs or sleeps on a
-/// condition variable with a timeout: that is the thread with which ROS flushes the log file of every process.
+/// `early` are the threads that existed before the first node. Such a thread is skipped if it is running or in a timed
+/// wait on a condition variable, because it may be the thread that ROS starts in every process to flush the log file.
 pub(super) fn user_threads(early: &[ThreadId]) -> Vec<ThreadSnapshot> {
     let snapshot = |id: ThreadId| {
         let status = procfs::read(path(id, "status")).ok()?;
@@ -53,7 +53,6 @@ pub(super) fn user_threads(early: &[ThreadId]) -> Vec<ThreadSnapshot> {
     other_threads().unwrap_or_default().into_iter().filter_map(snapshot).collect()
 }
 
-/// The calling thread.
 pub(super) fn this_thread() -> ThreadId {
     fn from_proc() -> Option<ThreadId> {
         read_link("/proc/thread-self").ok()?.file_name()?.to_str()?.parse().ok()
@@ -77,7 +76,7 @@ pub(super) fn all_asleep() -> Option<Vec<(ThreadId, Sleep)>> {
     (switch_counts()? == first).then_some(sleeps)
 }
 
-/// How often each other thread has left the CPU. `None`: a thread does not sleep, or `/proc` cannot be read.
+/// The context switches of each other thread. `None`: a thread is awake, or `/proc` cannot be read.
 fn switch_counts() -> Option<Vec<(ThreadId, u64)>> {
     let count = |id| Some((id, switches_if_asleep(&procfs::read(path(id, "status")).ok()?)?));
     other_threads()?.into_iter().map(count).collect()
@@ -101,7 +100,10 @@ fn switches(status: &str) -> Option<u64> {
 fn switches_if_asleep(status: &str) -> Option<u64> {
     // A main thread that has ended before the other threads stays as a zombie.
     let is_asleep = field(status, "State:")?.starts_with(['S', 'Z']);
-    switches(status).filter(|_| is_asleep)
+    if !is_asleep {
+        return None;
+    }
+    switches(status)
 }
 
 /// `None`: the thread runs.
@@ -114,6 +116,7 @@ fn sleep_in(call: &str) -> Option<Sleep> {
     let mut words = call.split_whitespace();
     let number: libc::c_long = words.next()?.parse().ok()?;
     Some(match number {
+        // The fourth argument is the pointer to the timeout.
         libc::SYS_futex if words.nth(3) == Some("0x0") => Sleep::ForThread,
         libc::SYS_futex => Sleep::ForThreadOrTimeout,
         libc::SYS_nanosleep | libc::SYS_clock_nanosleep => Sleep::ForTime,

@@ -1,4 +1,5 @@
-//! A thread as the schedule of its context knows it, and what the thread waits for.
+//! The state that the schedule of a lock-step run keeps for each thread, and what the thread waits for. In such a run,
+//! threads wait in their context's gate until the schedule chooses one of them.
 
 use std::sync::{Arc, Weak};
 
@@ -12,9 +13,9 @@ use super::process::{Sleep, ThreadId};
 use super::view::View;
 use crate::domain::callbacks::interface::QueueDepth;
 
-/// How many waits in a row with a timeout of zero and no message keep a thread's turn. `rcl` waits like that when a
-/// timer is due, and the timer belongs to the turn. A loop around `spin_some` always waits like that, and has to give
-/// up the turn.
+/// A chosen thread stays chosen for this many consecutive polls (waits with a zero timeout) that return no message.
+/// `rcl` polls when a timer is due, and that timer must run in the same turn. But a loop around `spin_some` polls
+/// forever, so there has to be a limit.
 pub(super) const MAX_POLLS: u8 = 2;
 
 /// What a thread waits for.
@@ -28,9 +29,9 @@ pub(crate) struct Awaited {
     pub(crate) graph: Option<u64>,
     /// `None`: the wait has no timeout.
     pub(crate) timed: Option<TimedWait>,
-    /// The wait has no time left.
+    /// The timeout is zero, or has expired.
     pub(crate) is_poll: bool,
-    /// The thread calls callbacks, which pass the work on to other threads.
+    /// This is the context's callback thread, whose callbacks pass the work on to other threads.
     pub(crate) calls_back: bool,
 }
 
@@ -91,6 +92,7 @@ impl Thread {
         self.interest = Awaited::default();
     }
 
+    /// Whether a guard condition or a change of the graph gives the thread work.
     pub(super) fn has_signal(&self, view: &impl View) -> bool {
         let is_triggered = self.interest.triggers.iter().any(|trigger| trigger.is_set());
         let has_graph_change = self.interest.graph.is_some_and(|known| known != view.generation());
@@ -106,12 +108,12 @@ impl Thread {
         }
     }
 
-    /// What the player has to know if this thread sleeps like this, while all other threads of its process sleep, too.
+    /// The warning for the player if this thread sleeps like this while all other threads of its process sleep too.
     pub(super) fn concern_of(&self, sleep: Sleep) -> Option<Concern> {
         if self.activity != Activity::Busy {
             return None;
         }
-        // A loop around `spin_some` sleeps between its rounds.
+        // A loop around `spin_some` sleeps between its iterations, which is harmless.
         let is_loop = self.only_polls && !self.is_worker;
         match sleep {
             Sleep::Unknown => Some(Concern::UnknownSleep),

@@ -1,11 +1,10 @@
-//! What the schedule of a context needs from the registry. Unit tests replace the registry with a table.
+//! What the schedule of a lock-step run needs from the registry. Unit tests replace the registry with a table.
 
 use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::wakeup::unread_marks::is_drained;
 
-/// The topic of simulated time.
 const CLOCK: &str = "/clock";
 
 /// The order of a context's endpoints. `/clock` comes first, so a node handles each message at the current time.
@@ -29,7 +28,6 @@ impl EndpointOrder {
 pub(super) trait View {
     /// Whether a subscription, service or client is marked as having unread messages.
     fn has_unread(&self, slot: SlotId) -> bool;
-    /// Whether the endpoint still exists.
     fn exists(&self, slot: SlotId) -> bool;
     /// `None`: the endpoint is gone.
     fn order(&self, slot: SlotId) -> Option<EndpointOrder>;

@@ -1,5 +1,4 @@
-//! The data writers of a context that were destroyed while readers still
-//! needed their memory.
+//! Keeps the memory of a context's destroyed data writers until their readers no longer need it.
 //!
 //! Freeing megabytes takes milliseconds, so no publish, take or wait of another entity does it. The memory is freed
 //! when an entity is created or destroyed (see [`MANY_WRITERS`]), at a graph query, and when a publisher finds no room.
@@ -11,7 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use shoal_registry::{Registry, SlotId, Unread};
-use shoal_shm::arena::{Arena, Block, Cache, KEEP};
+use shoal_shm::arena::{Arena, Block, Cache, KEEP as NEGLIGIBLE_BYTES};
 use shoal_shm::background;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::{AtomicU64, Mutex};
@@ -23,8 +22,8 @@ use crate::domain::memory::shares::is_short;
 /// How long the background thread sleeps between two checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
 
-/// A check of all closed data writers reads the whole registry. From this many on, a new one causes that check only if
-/// their number has grown by an eighth, or may exceed the budget.
+/// Checking all closed data writers reads the whole registry. Once there are this many, closing another triggers that
+/// check only if their number has grown by an eighth, or may exceed the registry's limit on closed data writers.
 const MANY_WRITERS: usize = 64;
 
 /// The shared memory of a data writer.
@@ -34,8 +33,7 @@ pub(crate) struct WriterMemory {
     pub(crate) table: Option<Block>,
     /// The endpoint number of a publisher with a work queue, whose table is a file.
     pub(crate) queue: Option<u32>,
-    /// The endpoint number of a publisher with a journal, whose notice (the file that tells subscriptions where the
-    /// journal is) must be removed.
+    /// The endpoint number of a publisher with a journal, whose notice file must be removed.
     pub(crate) journal: Option<u32>,
 }
 
@@ -43,8 +41,8 @@ impl WriterMemory {
     /// Frees the rings, except the samples which readers are still using. `descriptor` is the word that tells readers
     /// where the ring is.
     fn close_rings(&mut self, registry: &Registry, descriptor: &AtomicU64) {
-        let hold = &mut |chunk| registry.hazard_scan().hazard_held_by_any(chunk);
-        self.writers.retain_mut(|writer| !writer.close(&mut self.cache, descriptor, hold));
+        let is_held = &mut |chunk| registry.hazard_scan().hazard_held_by_any(chunk);
+        self.writers.retain_mut(|writer| !writer.close(&mut self.cache, descriptor, is_held));
         self.cache.shrink(0);
     }
 
@@ -66,7 +64,6 @@ impl WriterMemory {
     }
 }
 
-/// One closed data writer.
 struct Closed {
     /// The data writer's registry slot. `None` once no reader has samples to read. Readers may still be using samples
     /// that they took zero-copy.
@@ -74,7 +71,6 @@ struct Closed {
     memory: WriterMemory,
 }
 
-/// All closed data writers of a context.
 pub(crate) struct ClosedWriters {
     arena: Arc<Mutex<Arena>>,
     list: Mutex<List>,
@@ -101,7 +97,7 @@ impl ClosedWriters {
         Arc::new(Self { registry, arena, list: Mutex::new(List::default()), stopped: OnceLock::new() })
     }
 
-    /// Takes a data writer out of the graph. Its memory is freed once its matched readers have read it.
+    /// Removes a data writer from the graph. Its memory is freed once its matched readers have read it.
     pub(crate) fn add(self: &Arc<Self>, slot: SlotId, mut memory: WriterMemory) {
         self.registry.slots().close(slot);
         memory.cache.shrink(0);
@@ -123,7 +119,8 @@ impl ClosedWriters {
             }
         }
         if list.thread.is_none() && self.has_much_to_free(list) && self.stopped.get().is_none() {
-            let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
+            let builder = thread::Builder::new().name("shoal-free".into());
+            let closed = self.clone();
             // If no thread can be started, the memory stays until the next call of `collect`.
             list.thread = background::spawn(builder, move || closed.free_periodically()).ok();
         }
@@ -148,6 +145,7 @@ impl ClosedWriters {
         }
     }
 
+    /// Frees the data writers that no reader needs. With `Unread::Evict`, others may lose their unread samples too.
     fn free(&self, closed: &mut Vec<Closed>, unread: Unread) {
         let registry = &*self.registry;
         let mut has_freed = false;
@@ -155,10 +153,10 @@ impl ClosedWriters {
             closed.sort_by_key(|closed| Reverse(closed.memory.cache.bytes()));
         }
         let lingering = registry.lingering(closed.len());
-        // The largest data writers lose their samples, until the others have little memory together.
+        // Evict from the largest data writers first, and stop once the rest together are negligible.
         let mut remaining = bytes(closed);
         closed.retain_mut(|Closed { slot, memory }| {
-            let is_over_limit = remaining > KEEP;
+            let is_over_limit = remaining > NEGLIGIBLE_BYTES;
             remaining -= memory.cache.bytes();
             if let Some(done) = slot.take_if(|slot| lingering.is_drained(*slot)) {
                 registry.slots().withdraw(done);
@@ -168,7 +166,7 @@ impl ClosedWriters {
                 return !memory.free(registry);
             };
             let evicts = unread == Unread::Evict && is_over_limit && registry.shortage().may_lose_samples(slot.index);
-            if let Some(hot) = registry.graph().hot(slot.index).filter(|_| evicts) {
+            if let (true, Some(hot)) = (evicts, registry.graph().hot(slot.index)) {
                 registry.shortage().remove_key_table(slot.index);
                 memory.close_rings(registry, hot.ring());
                 has_freed = true;
@@ -176,7 +174,7 @@ impl ClosedWriters {
             true
         });
         let mut arena = self.arena.lock();
-        if has_freed || arena.leaving() > KEEP {
+        if has_freed || arena.leaving() > NEGLIGIBLE_BYTES {
             arena.trim();
         }
     }
@@ -184,7 +182,7 @@ impl ClosedWriters {
     /// Whether much memory waits to be freed: that of the closed data writers, or blocks that the context's allocator
     /// (`arena`) frees after a delay.
     fn has_much_to_free(&self, list: &List) -> bool {
-        bytes(&list.closed) > KEEP || self.arena.lock().leaving() > KEEP
+        bytes(&list.closed) > NEGLIGIBLE_BYTES || self.arena.lock().leaving() > NEGLIGIBLE_BYTES
     }
 
     /// The body of the background thread: frees memory periodically until little is left.
@@ -194,8 +192,9 @@ impl ClosedWriters {
         loop {
             thread::park_timeout(CHECK_PERIOD);
             // Drop unread samples only if a publisher has reported a lack of shared memory since the last check.
-            let is_wanted = std::mem::replace(&mut shortages, self.registry.shortage().count()) != shortages;
-            let evicts = is_wanted && self.registry.dir().space().is_some_and(is_short);
+            let previous = shortages;
+            shortages = self.registry.shortage().count();
+            let evicts = shortages != previous && self.registry.dir().space().is_some_and(is_short);
             let unread = if evicts { Unread::Evict } else { Unread::Keep };
             let list = &mut *self.list.lock();
             if self.stopped.get().is_some() {

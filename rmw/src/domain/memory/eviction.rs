@@ -1,8 +1,9 @@
-//! Taking memory from the contexts of a domain, whether they work, are idle, are stopped or have ended.
+//! Evicts blocks from any context of the domain, whether its process is running, idle, stopped or dead.
 //!
 //! Each context [offers](shoal_shm::offer) its large blocks. This module chooses among them: first the blocks that
 //! nobody will read, the longest unused first; then samples by their [`Rank`], and within a rank always the oldest
-//! sample of the longest queue.
+//! sample of the longest queue. A queue is the samples of one [`Route`]: one sender and its addressees. Samples that
+//! QoS promises to deliver are never evicted.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -17,7 +18,7 @@ use crate::domain::memory::sample_ranks::SampleRanker;
 use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
 
-/// An expendable sample counts as queued for this many nanoseconds, in which a reader that keeps up takes it.
+/// For this many nanoseconds, an expendable sample is ranked as `Queued`, so that a reader that keeps up still gets it.
 const FRESH_SAMPLE_NS: u64 = 1_000_000_000;
 
 /// A block that may be evicted.
@@ -27,7 +28,7 @@ struct Candidate {
     offer: EvictableBlock,
 }
 
-/// The samples of one route that are wanted and not promised, oldest first. Their ranks never fall.
+/// The samples of one route that a reader still wants but QoS does not promise. Oldest first, so in ascending rank.
 #[derive(Default)]
 struct Queue {
     samples: VecDeque<(Rank, Candidate)>,
@@ -43,7 +44,7 @@ impl Queue {
         Some(if is_fresh { Rank::Queued } else { *rank })
     }
 
-    /// How many bytes may be evicted, so that another queue can keep a sample of the rank `other`.
+    /// How many bytes may be evicted, so that another queue can keep a sample of rank `other`.
     fn bytes_evictable_for(&self, other: Rank, idle_since: u64) -> u64 {
         let samples =
             self.samples.iter().enumerate().take_while(|(index, _)| self.is_evictable_for(*index, other, idle_since));
@@ -75,7 +76,7 @@ pub(crate) struct Evictable<'a> {
     unread: HashMap<Route, Queue>,
     /// The bytes of the blocks that readers hold or that other processes are evicting, which may be free soon.
     busy: u64,
-    /// The bytes of the samples in rings that QoS promises.
+    /// The bytes of the large samples that QoS promises to deliver.
     promised: u64,
 }
 
@@ -89,14 +90,15 @@ impl<'a> Evictable<'a> {
             all.extend(offers.read().map(|(entry, offer)| Candidate { offers: offers.clone(), entry, offer }));
         }
         let now = mono_ns();
-        // An offer may name a later time, before which its block must stay.
+        // An owner protects a block for a while by giving it a `used_at` in the future.
         all.retain(|candidate| candidate.offer.used_at <= now);
         let idle_since = now.saturating_sub(unused_for);
         all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
         let mut found =
             Self { registry, idle_since, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
         let mut ranker = SampleRanker::new(registry, peers);
-        // A spare block names no sender, but it has the owner and the size of its sender's samples.
+        // Find the senders without readers, whose blocks are unneeded even if they were just used. A spare block
+        // records no sender, so blocks are matched by owner and size.
         let mut without_readers = HashSet::new();
         for Candidate { offers, offer, .. } in &all {
             if offer.sample.is_some_and(|sample| ranker.has_no_reader(sample.route, offer.len)) {
@@ -110,15 +112,19 @@ impl<'a> Evictable<'a> {
         found
     }
 
-    /// `has_no_readers`: the block is that of a sender without readers.
+    /// Classifies a block as promised, busy, unread or unneeded. `has_no_readers`: its sender has no readers.
     fn add(&mut self, candidate: Candidate, has_no_readers: bool, ranker: &mut SampleRanker<'_>) {
         let EvictableBlock { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
-        // If an evictor has begun with the block, it has already decided that the sample may go.
-        let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| ranker.rank_of(&sample, used_at, len));
+        // A block that an evictor has claimed needs no rank: that evictor has already decided to drop the sample.
+        let rank = match (sample, evictor) {
+            (Some(sample), None) => ranker.rank_of(&sample, used_at, len),
+            _ => None,
+        };
         if rank == Some(Rank::Promised) {
             // Small samples and the copies in a key table count as pinned, because only their owner can drop them.
-            if len >= LARGE && sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
+            let is_in_ring = sample.is_some_and(|sample| sample.route.addressee != sample.route.sender);
+            if len >= LARGE && is_in_ring {
                 self.promised = self.promised.saturating_add(len);
             }
             return;
@@ -151,13 +157,12 @@ impl<'a> Evictable<'a> {
         samples.fold(0, |sum, (_, candidate)| sum.saturating_add(candidate.offer.len))
     }
 
-    /// The bytes that may be free soon.
     pub(super) fn busy_bytes(&self) -> u64 {
         self.busy
     }
 
-    /// What the memory of the domain consists of. Small expendable samples count as pinned, so that their
-    /// [limit](super::shares::limit_of_small_expendable) holds whether or not they are offered.
+    /// How much of the domain's memory is evictable, and how much is pinned. Small expendable samples count as pinned,
+    /// so that their [limit](super::shares::limit_of_small_expendable) holds whether or not they are offered.
     pub(super) fn usage(&self) -> Usage {
         let unread = self.unread.values().flat_map(|queue| &queue.samples);
         let unread = unread.filter(|(rank, sample)| *rank != Rank::Expendable || sample.offer.len >= LARGE);
@@ -184,16 +189,16 @@ impl<'a> Evictable<'a> {
         }
     }
 
-    /// Evicts samples for the sake of a sample of this rank, until `fits_with(0)` reports that it fits. Leaves each
-    /// queue `length` bytes. A publisher that sends shortens its queue itself when memory gets short, but an idle one
-    /// cannot.
+    /// Makes room for a sample of `rank` by shortening other queues, but none below `length` bytes. An active publisher
+    /// shortens its own queue when memory gets short, but an idle one cannot. `fits_with(more)` returns whether the
+    /// sample would fit if `more` further bytes were free.
     pub(crate) fn shorten_queues(mut self, length: u64, mut rank: Rank, fits_with: &dyn Fn(u64) -> bool) {
         let surplus = self
             .unread
             .values()
             .map(|queue| queue.bytes_evictable_for(rank, self.idle_since).min(queue.bytes.saturating_sub(length)));
         if !fits_with(surplus.fold(0, u64::saturating_add)) {
-            // No history is evicted in vain.
+            // Even evicting all of that would not be enough. Lower the rank, so that no history is lost in vain.
             rank = rank.min(Rank::History);
         }
         loop {
@@ -201,11 +206,12 @@ impl<'a> Evictable<'a> {
             if self.unread.is_empty() || fits_with(0) {
                 return;
             }
-            // None of these samples counts as fresh.
+            // With this time, no expendable sample is protected by `FRESH_SAMPLE_NS`.
             self.evict_next(u64::MAX);
         }
     }
 
+    /// Evicts the oldest sample of the queue with the lowest rank; among equal ranks, of the longest queue.
     fn evict_next(&mut self, now: u64) {
         let next = self.unread.iter_mut().min_by_key(|(_, queue)| (queue.rank(now), Reverse(queue.bytes)));
         let Some((&route, queue)) = next else { return };
@@ -226,7 +232,7 @@ impl<'a> Evictable<'a> {
         })
     }
 
-    /// Shows the drop to `shoal why` at once. The readers count their losses when they take.
+    /// Counts the drop at the sender, where `shoal why` sees it at once. The readers count their losses when they take.
     fn count_drop(&self, route: Route) {
         let sender = SlotId::of_word(route.sender).filter(|slot| self.registry.graph().slot_state(*slot).is_some());
         if let Some(record) = sender.and_then(|slot| self.registry.graph().record(slot)) {
@@ -235,7 +241,6 @@ impl<'a> Evictable<'a> {
     }
 }
 
-/// How many bytes the domain's file system has left.
 pub(super) fn free_bytes(registry: &Registry) -> u64 {
     registry.dir().space().map_or(u64::MAX, |space| space.free)
 }

@@ -1,5 +1,8 @@
 //! Read-only mappings of other contexts' [segments](shoal_shm::segment). A segment is mapped when it is first read, and
-//! the readers of one context share the mapping.
+//! the readers of one context share the mapping: [`Peers`] has weak references to all mappings, each reader owns those
+//! that it uses in [`AllViews`], and [`PeerMemory`] borrows those of one peer for one read.
+//!
+//! If a file is truncated, its mapping "loses pages", which then read as zeros. Such a mapping is no longer "whole".
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -67,7 +70,7 @@ pub(crate) struct LoanViews(Vec<(u64, u16, Arc<View>)>);
 impl LoanViews {
     /// The mapping of one segment; `None` if it cannot be mapped, for whatever reason.
     pub(crate) fn view(&mut self, peers: &Peers, context: u64, segment: u16) -> Option<&Arc<View>> {
-        // Pages that the user has written to, or that were gone, no longer show what the publisher writes.
+        // Pages that the user has written to, or that were lost, no longer show what the publisher writes.
         self.0.retain(|(.., view)| !view.is_edited() && view.is_whole());
         if let Some(index) = self.0.iter().position(|known| (known.0, known.1) == (context, segment)) {
             return Some(&self.0[index].2);
@@ -111,7 +114,7 @@ impl PeerViews {
         PeerMemory {
             peers,
             views: self,
-            refusal: Cell::new(None),
+            resource_error: Cell::new(None),
             is_missing: Cell::new(false),
             last_body: Cell::new(None),
         }
@@ -166,7 +169,7 @@ pub struct PeerMemory<'a> {
     peers: &'a Peers,
     views: &'a PeerViews,
     /// The error of a mapping that failed for lack of descriptors or memory, although the segment may exist.
-    refusal: Cell<Option<OpenError>>,
+    resource_error: Cell<Option<OpenError>>,
     /// Whether the file of a segment was not found.
     is_missing: Cell<bool>,
     /// The segment of the last body that was read from a chunk, and the offset of its end.
@@ -196,7 +199,7 @@ impl PeerMemory<'_> {
             }
             Err(error) => {
                 if error.is_refusal() {
-                    self.refusal.set(Some(error));
+                    self.resource_error.set(Some(error));
                 } else if let Some(registry) = &self.peers.registry {
                     registry.file_check().check_access();
                 }
@@ -211,8 +214,8 @@ impl PeerMemory<'_> {
         self.is_missing.get()
     }
 
-    /// Call this after a read found a sample. Returns an error if the file was truncated during the read, which has
-    /// then found zeros. The sample stays unread, and the next read finds it gone.
+    /// Call this after a read found a sample. Returns an error if the file was truncated during the read, which may
+    /// then have returned zeros. The sample stays unread, and the next read finds it gone.
     #[inline(always)]
     pub(crate) fn check_not_truncated(&self) -> Result<()> {
         if has_lost_pages() {
@@ -221,8 +224,8 @@ impl PeerMemory<'_> {
         Ok(())
     }
 
-    /// Another thread may have touched a page of the mapping that was given back. Only the file's length shows whether
-    /// the body was lost.
+    /// A lost page need not be part of this body: another thread may have touched a page that the peer had freed. Only
+    /// the file's length shows whether the body was affected.
     #[cold]
     fn check_last_body(&self) -> Result<()> {
         let Some((segment, end)) = self.last_body.get() else { return Ok(()) };
@@ -239,7 +242,7 @@ impl PeerMemory<'_> {
     /// Call this after a read found nothing. Returns an error if a mapping failed for lack of descriptors or memory, in
     /// which case the sample may exist.
     pub(crate) fn check_mapped(&self) -> Result<()> {
-        self.refusal.take().map_or(Ok(()), |refusal| Err(refusal.into()))
+        self.resource_error.take().map_or(Ok(()), |resource_error| Err(resource_error.into()))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Measures the pinned memory of a domain, which no other process can evict, and limits the queues that add to it.
 //!
-//! The measure comes from the sizes of the domain's files and from the offers. So it includes stopped processes and
-//! older releases, and there is no shared count that a killed process could leave wrong.
+//! Pinned memory is the size of the domain's files minus the offered blocks. This covers stopped processes and older
+//! releases too, and needs no shared counter that a killed process could leave wrong.
 
 use shoal_registry::Registry;
 use shoal_shm::segment::Space;
@@ -12,10 +12,10 @@ use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
 
-/// A measurement is used for at most this many nanoseconds.
+/// A measurement is reused for at most this many nanoseconds, and until free space changes by 1/128 of the total.
 const MAX_AGE_NS: u64 = 100_000_000;
 
-/// Computes how many pinned bytes a queue may have, from those that it has.
+/// Computes how many pinned bytes a queue may have. The last argument is how many it has now.
 pub(crate) type Limit = fn(Space, Usage, u64) -> u64;
 
 #[derive(Clone, Copy)]
@@ -43,6 +43,7 @@ impl PinnedMemory {
         owned: u64,
         needed: u64,
     ) -> u64 {
+        // Skip the measurement if the queue fits even when all used memory is pinned.
         let worst = Usage { evictable: 0, pinned: space.total.saturating_sub(space.free) };
         if needed <= limit(space, worst, owned) {
             return 0;

@@ -1,4 +1,5 @@
-//! Making room in a full file system, at the least cost to readers.
+//! Makes room in a full file system, at the least cost to readers. It frees, in this order: what dead processes and
+//! destroyed endpoints no longer need, blocks that nobody will read (also in other domains), and then unread samples.
 
 use std::time::Duration;
 
@@ -16,10 +17,10 @@ use crate::values::clock::mono_ns;
 /// Each attempt asks for this many bytes more than the one before, because blocks are rounded up to whole pages.
 const MARGIN_BYTES: u64 = 16 << 10;
 
-/// A node that starts needs blocks of at most this size. For these, ended processes lose even what QoS has promised.
+/// The largest block that a node needs to start. To fit such a block, even the promised samples of dead processes go.
 const MAX_STARTUP_BLOCK_BYTES: u64 = 128 << 10;
 
-/// How often a call makes room, although others keep taking that room or holding the blocks.
+/// The maximum number of attempts. Others may take the freed room first, or may still be reading the blocks.
 const MAX_ATTEMPTS: u64 = 50;
 
 /// How long a call sleeps before it checks again for blocks that others are reading, evicting or freeing.
@@ -29,7 +30,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(2);
 /// time, and a few time slices on a busy machine.
 const REAPER_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// A test that stops the reaper at a crash point sets a longer time, because it needs a busy machine's CPU to go on.
+/// [`REAPER_TIMEOUT`], unless a crash test has raised it: a reaper that the test stops may resume slowly under load.
 fn reaper_timeout() -> Duration {
     if cfg!(feature = "crash-steps") {
         if let Some(seconds) = std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok().and_then(|text| text.parse().ok()) {
@@ -39,20 +40,20 @@ fn reaper_timeout() -> Duration {
     REAPER_TIMEOUT
 }
 
-/// While memory is short, a context visits the other domains at most once in so many nanoseconds, because a visit makes
-/// the waits there refresh their caches.
+/// The minimum time between two precautionary clean-ups of other domains, in nanoseconds. Each clean-up briefly joins
+/// those domains, which invalidates the caches of their waits.
 const OTHER_DOMAINS_PERIOD_NS: u64 = 10_000_000_000;
 
 /// What a context remembers between two [`Reclaimer`]s.
 #[derive(Default)]
 pub(crate) struct ReclaimState {
-    /// When the context may next visit the other domains, in ns of CLOCK_MONOTONIC.
+    /// When the context may next clean up the other domains, in ns of CLOCK_MONOTONIC.
     next_visit: AtomicU64,
     /// A wait for a reaper has timed out, and the domain has had a reaper ever since. That reaper may be stopped.
     is_reaper_stuck: AtomicBool,
 }
 
-/// Whether the time `next` has come. If so, it moves on by `period`.
+/// Whether the time `next` has come. If so, sets it to `period` from now.
 fn is_due(next: &AtomicU64, period: u64) -> bool {
     let now = mono_ns();
     let is_due = next.load(Ordering::Relaxed) <= now;
@@ -67,9 +68,9 @@ pub(crate) struct Reclaimer<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
     closed: &'a ClosedWriters,
-    /// The options with which the context has joined its domain.
     join_options: &'a JoinOptions,
     state: &'a ReclaimState,
+    /// The size of the failed allocation in bytes.
     size: u64,
     attempts: u64,
     is_hopeless: bool,
@@ -96,10 +97,10 @@ impl<'a> Reclaimer<'a> {
         self.attempts += 1;
         self.registry.shortage().report();
         self.free_ended(Unread::Keep);
-        // Without a size limit, the file system has refused for another reason, such as a quota.
+        // If the file system has no size limit, the allocation failed for another reason, such as a quota.
         let can_fit = self.registry.dir().space().is_some_and(|space| self.size < space.total);
         self.is_hopeless = !can_fit || !self.evict(self.size + self.attempts * MARGIN_BYTES);
-        // The last try finds the room that is there without the margin.
+        // Even if eviction has failed, retry once: the allocation may fit without the margin.
         true
     }
 
@@ -114,6 +115,7 @@ impl<'a> Reclaimer<'a> {
         if self.attempts == 1 && !fits_with(0) {
             self.evict_in_other_domains(wanted, 0);
         }
+        // If the unread samples would not be enough, also drop those of dead processes and destroyed endpoints.
         if !fits_with(evictable.unread_bytes()) {
             self.free_ended(Unread::Evict);
             // The samples of ended publishers may be free by now, and must not count twice.
@@ -121,7 +123,7 @@ impl<'a> Reclaimer<'a> {
             evictable.evict_unneeded(wanted);
         }
         let unread = evictable.unread_bytes();
-        // No unread sample is evicted for a message that would not fit anyway.
+        // Evict unread samples only if that makes the allocation fit.
         if fits_with(unread) {
             evictable.evict_unread(wanted);
             return true;
@@ -129,6 +131,7 @@ impl<'a> Reclaimer<'a> {
         if !fits_with(unread.saturating_add(evictable.busy_bytes())) {
             return self.size <= MAX_STARTUP_BLOCK_BYTES && self.registry.drop_half_of_ended();
         }
+        // The blocks that others are reading or evicting would be enough, so wait for them.
         std::thread::sleep(RETRY_DELAY);
         true
     }
@@ -180,8 +183,8 @@ impl<'a> Reclaimer<'a> {
         self.closed.collect(unread);
     }
 
-    /// Whether to wait for another process that cleans up after dead ones. A stopped reaper delays a context only once.
-    /// The caller may hold the lock of a publisher that a real-time thread shares.
+    /// Whether to wait for another process that is reaping. A stopped reaper delays a context only once. A real-time
+    /// thread never waits, nor does a thread that may be blocking one by holding a publisher's lock.
     fn must_wait_for_reaper(&self, end: Deadline) -> bool {
         let has_reaper = self.registry.shortage().has_other_reaper();
         let is_stuck = has_reaper && (end.passed() || self.state.is_reaper_stuck.load(Ordering::Relaxed));

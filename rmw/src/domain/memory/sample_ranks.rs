@@ -25,11 +25,12 @@ use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
 /// Which samples of one route are still needed.
 #[derive(Clone, Copy)]
 struct RouteNeeds {
-    /// How many samples are kept at each rank, counted backwards from sample `head`. An older sample never becomes
-    /// needed again: the history only moves forward, and a new subscription starts at the history or at the head.
+    /// How many samples are kept at each rank, counted backwards from sample `head`. A sample older than all of those
+    /// never becomes needed again: the history only moves forward, and a new subscription starts at the history or at
+    /// the head.
     kept: Retention,
     head: u64,
-    /// The age in ns from which no reader gets a sample.
+    /// The age in ns at which a sample expires.
     lifespan: u64,
     /// A follower may still subscribe, and would read the recent samples.
     awaits_follower: bool,
@@ -45,8 +46,8 @@ impl RouteNeeds {
     }
 }
 
-/// Computes the ranks of samples. Read the offers of the samples before creating this value: a data writer marks its
-/// readers before it offers a sample, so a reader without a mark has then read that sample.
+/// Computes the ranks of samples. The caller must read the offers before it creates the ranker. A data writer marks its
+/// readers before it offers a sample, so a reader that has no mark by now has read that sample.
 pub(super) struct SampleRanker<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
@@ -101,13 +102,14 @@ impl<'a> SampleRanker<'a> {
         match SlotId::of_word(route.addressee) {
             Some(addressee) if addressee == sender => self.needs_of_key_table(sender, block_len),
             Some(client) => self.needs_of_client(sender, client),
-            // If the registry cannot show what the readers need, keep all samples.
+            // If the readers' needs cannot be read from the registry, keep all samples.
             None => self.needs_of_readers(sender, block_len).unwrap_or(RouteNeeds::all(Some(Rank::Promised))),
         }
     }
 
-    /// A reader cannot distinguish an evicted copy in a key table from a replaced copy, so it would count no loss. So
-    /// all copies stay while the publisher has a history or a reader has unread samples, until their lifespan ends.
+    /// A reader would mistake an evicted copy in a key table for a replaced one, and the loss would go unreported. All
+    /// copies are therefore kept until they expire, as long as the publisher has a history or a reader has unread
+    /// samples.
     fn needs_of_key_table(&self, publisher: SlotId, block_len: u64) -> RouteNeeds {
         let Some(ring) = self.needs_of_readers(publisher, block_len) else {
             return RouteNeeds::all(Some(Rank::Promised));
@@ -134,8 +136,8 @@ impl<'a> SampleRanker<'a> {
         let head = ring::newest(cell.head());
         let writer = self.writer_facts(&detail, cell, head)?;
         let mut kept = retention(&writer, &ReaderFacts::default());
-        // A data writer makes the same call after a commit. It ensures that a reader which the search below misses
-        // starts after the offered samples.
+        // This call is needed only for its memory ordering, as in a data writer after a commit: a reader that joins too
+        // late for the search below starts after the offered samples.
         let topic = TopicHash::of(&detail.name);
         graph.readers_after_commit(topic);
         let mut has_remote = false;
@@ -156,19 +158,19 @@ impl<'a> SampleRanker<'a> {
             is_remote_behind |= is_remote;
             let unread = self.last_released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
             let facts = ReaderFacts::of(requested, unread);
-            // Samples that a filter has not seen yet are kept beyond the reader's depth, but only as expendable
-            // samples.
+            // A reader with a content filter may need more unread samples than its depth. Keep those as expendable.
             kept = kept.with(Rank::Expendable, unread.min(facts.depth.into()));
             let depth = matching::kept(requested.history(), requested.depth());
             kept = kept.and(retention(&writer, &facts.in_shortage(depth, block_len, self.total_bytes)));
         });
-        // Keep the backlog for a remote reader that is behind. Also keep it if the bridge's process has ended, because
-        // the bridge is expected to restart, unless the publisher has ended too.
-        if is_remote_behind || (cell.qos().has_backlog() && !has_remote && !writer.has_ended) {
+        // Keep all samples as expendable for a remote reader that is behind, or for a bridge that is expected to
+        // restart.
+        let awaits_bridge = || cell.qos().has_backlog() && !has_remote && !writer.has_ended;
+        if is_remote_behind || awaits_bridge() {
             kept = kept.with(Rank::Expendable, u64::MAX);
         }
         let has_lifespan = reader_kind == Kind::Subscription && cell.qos().has_lifespan();
-        let lifespan = u64::try_from(detail.qos.lifespan).ok().filter(|_| has_lifespan).unwrap_or(u64::MAX);
+        let lifespan = if has_lifespan { u64::try_from(detail.qos.lifespan).unwrap_or(u64::MAX) } else { u64::MAX };
         Some(RouteNeeds {
             kept,
             head,
@@ -179,7 +181,7 @@ impl<'a> SampleRanker<'a> {
         })
     }
 
-    /// `None`: the table of the sender's work queue cannot be read.
+    /// The sender's inputs to [`retention`]. `None`: the table of its work queue cannot be read.
     fn writer_facts(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
         let kind = match work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
             Some(items) => SampleKind::Items(head.saturating_sub(items.done_up_to(0, head))),

@@ -1,8 +1,11 @@
 //! How the publishers of a computer share the file system of shared memory.
 //!
 //! The rule is that of a network switch whose ports share one buffer: a queue may be only as long as the free space
-//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too. Only
-//! when memory is tight do the queues that cannot be evicted have a [common limit](limit_of_pinned).
+//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too.
+//!
+//! A queue is the samples that one endpoint keeps. Its share is [`share_of_small`] if its samples are too small to be
+//! evicted, [`share_of_calls`] if they are requests or responses, and [`share`] otherwise. The `limit_of_*` functions
+//! are further caps on pinned memory and on expendable samples. In all formulas, `owned` is the queue's current size.
 
 use shoal_shm::segment::Space;
 
@@ -15,7 +18,7 @@ pub(crate) const MIN_QUEUE_BYTES: u64 = 8 << 10;
 /// A domain may always pin this many bytes, so that a few queues keep their shares in a nearly full file system.
 const MIN_PINNED_BYTES: u64 = 4 << 20;
 
-/// A queue grows by at most this many bytes before it asks the file system again.
+/// The most bytes by which a [`grant`] exceeds a queue's size.
 pub(crate) const MAX_GRANT_BYTES: u64 = 64 << 10;
 
 /// The bytes that are kept free for new messages: a quarter of the file system.
@@ -23,28 +26,28 @@ fn reserve(space: Space) -> u64 {
     space.total / 4
 }
 
-/// The share that is left when others have used up the reserve, so that small topics keep their queues. It is small,
-/// because many publishers may take it.
+/// The share that remains when others have filled even the reserve, so that small topics keep their queues. It is a
+/// small fraction, because any number of publishers may each use this much.
 fn min_share(space: Space, available: u64) -> u64 {
     (available / 64).min(space.total / 128).max(MIN_SHARE_BYTES)
 }
 
 /// How many bytes a publisher may use in total before it drops samples that slow readers have not read, or waits for
-/// those readers. `owned` is how many it uses now.
+/// those readers.
 ///
-/// A publisher may use as many bytes as would then remain free beyond the reserve.
+/// The share is half of what is available beyond the reserve, so a full queue leaves as much free as it uses.
 pub(crate) fn share(space: Space, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
     (available.saturating_sub(reserve(space)) / 2).max(min_share(space, available))
 }
 
-/// Like [`share`], for a queue of samples that are too small to be evicted. Such queues leave twice the reserve.
+/// Like [`share`], for a queue of samples that are too small to be evicted. These leave twice the reserve free.
 pub(crate) fn share_of_small(space: Space, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
     (available.saturating_sub(2 * reserve(space)) / 2).max(min_share(space, available))
 }
 
-/// What the memory of a domain consists of, in bytes. Large samples that QoS promises are in neither part.
+/// A domain's memory in bytes. Large samples that QoS promises to deliver count as neither evictable nor pinned.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Usage {
     /// What any process can free.
@@ -53,19 +56,20 @@ pub(crate) struct Usage {
     pub(crate) pinned: u64,
 }
 
-/// How many pinned bytes a queue may have, which has `owned` of them now.
+/// How many pinned bytes a queue may have while memory [is tight](is_tight).
 ///
-/// The least shares of many idle queues would fill any file system. So they end when the pinned memory is twice as
-/// large as the room that a new message can get.
+/// Many idle queues, each with its [`min_share`], would fill any file system. This limit has a different floor, a part
+/// of the `headroom`. That reaches zero when others have pinned twice as much as is free or evictable.
 pub(crate) fn limit_of_pinned(space: Space, usage: Usage, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
     let of_others = usage.pinned.saturating_sub(owned);
     let headroom = available.saturating_add(usage.evictable).saturating_sub(of_others / 2);
-    let least = MIN_PINNED_BYTES.saturating_sub(of_others).max(MIN_QUEUE_BYTES);
-    (available.saturating_sub(2 * reserve(space)) / 2).max(headroom / 32).max(least)
+    let guaranteed = MIN_PINNED_BYTES.saturating_sub(of_others).max(MIN_QUEUE_BYTES);
+    let ordinary_share = available.saturating_sub(2 * reserve(space)) / 2;
+    ordinary_share.max(headroom / 32).max(guaranteed)
 }
 
-/// Like [`limit_of_pinned`], for a KEEP_LAST history. A history may be idle for ever, so this limit holds even before
+/// Like [`limit_of_pinned`], for a KEEP_LAST history. A history may be idle for ever, so this limit applies even before
 /// memory is tight. Memory that can be evicted counts as free, so that no history shrinks for a queue of images.
 pub(crate) fn limit_of_history(space: Space, usage: Usage, owned: u64) -> u64 {
     let space = Space { free: space.free.saturating_add(usage.evictable), ..space };
@@ -77,15 +81,15 @@ pub(crate) fn limit_of_expendable(space: Space) -> u64 {
     (space.total / 16).max(256 << 20)
 }
 
-/// Like [`limit_of_pinned`], for expendable samples. An idle publisher cannot give them up, so they end
-/// when a quarter of the file system is pinned.
+/// Like [`limit_of_pinned`], for small expendable samples. Nobody can free those while their publisher is idle, so the
+/// limit shrinks to its minimum as the other queues' pinned memory approaches a quarter of the file system.
 pub(crate) fn limit_of_small_expendable(space: Space, usage: Usage, owned: u64) -> u64 {
     let of_others = usage.pinned.saturating_sub(owned);
     (reserve(space).saturating_sub(of_others) / 2).max(space.total / 256)
 }
 
-/// How many bytes a queue of `owned` bytes may use before it asks the file system again. Thousands of queues may use
-/// their grants much later, so a grant exceeds the queue by little.
+/// The size up to which a queue may grow before it queries the free space again. Thousands of queues may use their
+/// grants much later, when less is free, so a grant is only slightly larger than the queue.
 pub(crate) fn grant(space: Option<Space>, owned: u64) -> u64 {
     let step = space.map_or(MAX_GRANT_BYTES, |space| (owned / 16).max(space.total / 16_384));
     owned + step.clamp(MIN_QUEUE_BYTES / 2, MAX_GRANT_BYTES)

@@ -1,5 +1,6 @@
 //! Nodes that are limited to localhost, in a domain with a bridge. On DDS, their messages would stay on this computer.
-//! Here the bridge passes them on, which setups rely on. So the node, the bridge and `shoal doctor` warn of it.
+//! Here the bridge passes them on, and existing setups rely on that. Since it may surprise, the node, the bridge and
+//! `shoal doctor` warn of it.
 
 use shoal_registry::{Detail, Kind, Registry, TopicHash, FLAG_REMOTE};
 use shoal_shm::segment::DomainDir;
@@ -12,7 +13,7 @@ pub const ZENOH_NODE: &str = "_shoal_bridge";
 /// The name of a DDS bridge's own node.
 pub const DDS_NODE: &str = "_shoal_bridge_dds";
 
-/// The empty note of a bridge that reaches only this computer.
+/// The name of the empty note that a bridge writes if it reaches only this computer.
 pub const LOCAL_BRIDGE: &str = "localhost";
 
 /// The registration flag of a node that is limited to localhost. It has this meaning only without [`FLAG_REMOTE`].
@@ -32,7 +33,7 @@ pub fn reaches_other_computers(dir: &DomainDir, bridge: u64) -> bool {
     read_note(dir, bridge, LOCAL_BRIDGE).is_none()
 }
 
-/// The sentence for these limited nodes.
+/// The text of the warning about `nodes`.
 pub fn warning(nodes: &str) -> String {
     format!(
         "a bridge passes the messages of {nodes} on to other computers, in spite of ROS_LOCALHOST_ONLY or \

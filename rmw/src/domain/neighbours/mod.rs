@@ -1,10 +1,10 @@
 //! Neighbours: nodes that other users or groups run with the same domain ids. This process cannot communicate with
 //! them.
 //!
-//! This process may not open their directories. But the directory of all domains shows who owns each of them, and
-//! `/proc/locks` shows every user which bytes of a file are locked. So each context of domain N holds a shared lock on
-//! byte N of the directory of its user's (or group's) domains. The lock reveals only the domain id to other users, and
-//! is released when the process ends.
+//! This process has no permission to open their directories. But the directory of all domains shows who owns each of
+//! them, and `/proc/locks` shows every user which bytes of a file are locked. So each context of domain N holds a
+//! shared lock on byte N of the directory of its user's (or group's) domains. The lock reveals only the domain id to
+//! other users, and is released when the process ends.
 
 pub mod localhost;
 pub mod other_shm;
@@ -27,7 +27,7 @@ use crate::values::machine::{self, SERVICES_ROOT};
 pub const HOW_TO_JOIN_SERVICES: &str = "take the settings of the services: set -a; . /etc/shoal/robot.env; set +a";
 
 /// The kernel lists `/proc/locks` a page at a time, and skips entries if other locks are released in between. So a
-/// directory counts as unused only if this many lists have no lock on it.
+/// directory counts as unused only if this many reads all show no lock on it.
 const READS_OF_LOCKS: usize = 4;
 
 /// The user or group that runs some nodes.
@@ -124,11 +124,11 @@ fn owner_of(root: &Path, entry: &DirEntry) -> Option<(NodeOwner, String)> {
     let found = entry.metadata().ok()?;
     // Owners that a user namespace does not map appear with a special id. On the host, that id belongs to the real user
     // `nobody`. So the id means `Outside` only within a user namespace.
-    let is_inside = || root.metadata().is_ok_and(|root| root.uid() == Access::unmapped_uid());
+    let is_in_user_namespace = || root.metadata().is_ok_and(|root| root.uid() == Access::unmapped_uid());
     let owner = match Access::of_directory(&name, &found)? {
-        Access::Group(gid) if gid == Access::unmapped_gid() && is_inside() => NodeOwner::Outside,
+        Access::Group(gid) if gid == Access::unmapped_gid() && is_in_user_namespace() => NodeOwner::Outside,
         Access::Group(gid) => NodeOwner::Group(gid),
-        _ if found.uid() == Access::unmapped_uid() && is_inside() => NodeOwner::Outside,
+        _ if found.uid() == Access::unmapped_uid() && is_in_user_namespace() => NodeOwner::Outside,
         _ => NodeOwner::User(found.uid()),
     };
     let (major, minor) = (libc::major(found.dev()), libc::minor(found.dev()));
@@ -155,7 +155,7 @@ impl Advertisement {
     pub(crate) fn new(registry: &Registry, join_options: &JoinOptions, domain: usize) -> Option<Advertisement> {
         let dir = registry.dir();
         let domain = domain as u64;
-        let advertisement = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
+        let lock = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
         let neighbours = neighbours_of(&join_options.root, dir.path().parent().unwrap_or(dir.path()));
         for Neighbour { owner, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
             log::warn!("the nodes of {owner} in domain {domain} and those of this process do not see each other: {HOW_TO_JOIN_NEIGHBOURS}");
@@ -167,6 +167,6 @@ impl Advertisement {
             );
         }
         let socket = other_shm::advertise(&join_options.root, domain, registry.is_first());
-        Some(Advertisement { _socket: socket, _lock: advertisement.ok()? })
+        Some(Advertisement { _socket: socket, _lock: lock.ok()? })
     }
 }

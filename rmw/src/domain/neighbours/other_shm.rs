@@ -2,12 +2,12 @@
 //! those nodes would communicate with this process, so their users expect that here too.
 //!
 //! All that they share with this process is the network namespace. So each context binds an abstract Unix socket, whose
-//! name says its domain and its `/dev/shm`, and reads the names of the others in `/proc/net/unix`. Nothing is sent. The
-//! name vanishes with the process and its forked children. Any process can forge such a name, which causes only a
+//! name encodes its domain and its `/dev/shm`, and reads the names of the others in `/proc/net/unix`. Nothing is sent.
+//! The name vanishes with the process and its forked children. Any process can forge such a name, which causes only a
 //! warning.
 //!
 //! Containers on a Docker network share nothing at all. So the first context of such a container logs that it is
-//! separate. That is only a note, because it cannot know whether any other container has nodes.
+//! separate. That is logged only as information, because the context cannot know whether any other container has nodes.
 //!
 //! A user who sets `SHOAL_DIR` has chosen which nodes communicate. Such a process neither binds a socket nor reads the
 //! names.
@@ -37,7 +37,7 @@ struct Mounts {
     /// The device of `/`, and the IPC namespace. At least one of the two differs between containers. Neither differs
     /// for a test runner that only mounts a new `/dev/shm` for each test.
     container: [u64; 2],
-    /// The mount namespace. Older releases do not name it.
+    /// The mount namespace. `None` in the socket names of older releases.
     namespace: Option<u64>,
 }
 
@@ -60,13 +60,14 @@ fn advertised() -> Vec<(u64, Mounts)> {
     machine::unix_sockets().lines().filter_map(parse).collect()
 }
 
-/// Whether a context of any user is in `domain`, and has the `/dev/shm` of this process or one that it has replaced.
+/// Whether a context of any user is in `domain`, and uses either this process's `/dev/shm` or an earlier one that has
+/// since been mounted over (the mount namespace is then the same).
 pub(crate) fn has_or_had_own_shm(root: &Path, domain: u64) -> bool {
     let Some(own) = Mounts::own(root) else { return false };
     advertised().iter().any(|(id, other)| *id == domain && (other.shm == own.shm || other.namespace == own.namespace))
 }
 
-/// Reads the name at the end of a line of `/proc/net/unix`.
+/// Parses the socket name that [`advertise`] builds, at the end of a line of `/proc/net/unix`.
 fn parse(line: &str) -> Option<(u64, Mounts)> {
     let name = line.rsplit_once(" @")?.1.strip_prefix(PREFIX)?;
     let mut numbers = name.split('/').map(|number| number.parse().ok());
@@ -88,7 +89,8 @@ pub fn domains(root: &Path) -> Vec<u64> {
     domains
 }
 
-/// Whether this process is in a container that has a network, and the `/dev/shm` that its engine has made for it.
+/// Whether this process is in a container that has a network, and the private `/dev/shm` that Docker or Podman has
+/// created.
 fn is_separate_container() -> bool {
     machine::is_in_container() && machine::has_route() && machine::name_of_shm().is_some_and(|name| name == "shm")
 }

@@ -1,8 +1,9 @@
 //! Read-ahead: a thread that would sleep copies a long array out of shared memory while its publisher copies it in. The
 //! take then moves that copy into the message. [`shoal_shm::read_ahead`] has the protocol.
 //!
-//! A thread copies only while it is parked, and stops when its doorbell rings. So it copies in place of a sleep, and
-//! needs no knowledge of what it waits for. No thread waits for a copy, for its lock or for a publisher.
+//! A subscription requests an *invitation*; a publisher that starts to copy a long array then invites it through the
+//! registry and wakes it. The invited thread copies only while it is parked, and stops when its doorbell rings. The
+//! copy thus replaces a sleep, whatever the thread is waiting for. No thread blocks on a copy, its lock or a publisher.
 
 pub(crate) mod subscriber;
 
@@ -71,10 +72,11 @@ impl ReadAhead {
         }
     }
 
+    /// Follows the context's newest invitation, until the copy is over or `must_stop(now)` returns true.
     fn copy(&self, registry: &Registry, doorbell: DoorbellId, must_stop: &dyn Fn(u64) -> bool) {
         let (invitations, context) = (registry.invitations(), registry.context_index());
         let Some(invitation) = invitations.newest(context) else { return };
-        // Only a thread that waits for this subscription spends its time on it.
+        // Copy only if this thread is waiting for the invited subscription, and is not a real-time thread.
         let doorbells = registry.graph().hot(invitation.subscription).map_or(0, |cell| cell.doorbells());
         if doorbells & doorbell.name() == 0 || Scheduling::checked() == Scheduling::RealTime {
             return;
@@ -83,13 +85,13 @@ impl ReadAhead {
             subscriber.copy(registry, invitation.publisher, must_stop);
             self.expire_at(subscriber.free_if_idle());
         }
-        // A thread that has other work goes on with the copy in its next sleep.
+        // If other work has interrupted the copy, keep the invitation, so that the next sleep resumes the copy.
         if !must_stop(mono_ns()) {
             invitations.dismiss(context, invitation);
         }
     }
 
-    /// Returns when to do that again.
+    /// Frees the buffers that have become idle. Returns when to check again.
     fn free_idle_memory(&self) -> Option<u64> {
         let next_expiry = || Some(self.next_expiry.load(Ordering::Relaxed)).filter(|time| *time != u64::MAX);
         if next_expiry()? <= mono_ns() {

@@ -1,4 +1,8 @@
-//! One subscription's copy of an array, from the first block to the take.
+//! Read-ahead for one subscription. A waiting thread copies a long array into a private buffer, block by block, while
+//! the publisher is still writing it. The take then moves that buffer into the message instead of copying.
+//!
+//! The thread starts to copy when a publisher sends it an *invitation*. A subscription has to request each invitation,
+//! and decides after every take whether to request the next.
 
 use std::sync::Arc;
 
@@ -19,15 +23,14 @@ use crate::values::error::Result;
 /// very CPU.
 const MAX_WAIT_NS: u64 = 60_000;
 
-/// A buffer that was not used for so many nanoseconds is freed.
+/// A buffer that was not used for this many nanoseconds is freed.
 const IDLE_TIMEOUT_NS: u64 = 1_000_000_000;
 
 /// Without a free CPU, or with a slow publisher, an invitation only costs CPU time. So a subscription backs off
-/// exponentially: after each useless invitation it leaves out twice as many messages before it asks again, up to this
-/// number.
+/// exponentially: after each useless invitation it skips read-ahead for twice as many messages, up to this number.
 const MAX_BACKOFF: u32 = 15;
 
-/// What a subscription reads ahead.
+/// The read-ahead state of one subscription.
 pub(crate) struct Subscriber {
     slot: SlotId,
     peers: Arc<Peers>,
@@ -43,8 +46,9 @@ struct State {
     used_at: u64,
     /// Whether the thread has stopped waiting for the publisher before it had copied half of the array.
     has_given_up: bool,
-    has_asked: bool,
-    /// How many messages the subscription still leaves out, and how many after the next useless invitation.
+    /// Whether the last take requested an invitation.
+    wants_invitation: bool,
+    /// For how many more messages read-ahead is skipped, and for how many after the next useless invitation.
     backoff: u32,
     next_backoff: u32,
 }
@@ -80,10 +84,10 @@ impl Subscriber {
         self.slot
     }
 
-    /// Copies from the open transfer of a publisher, until the publisher is too slow or `must_stop` at the given time.
+    /// Copies from the open transfer of a publisher, until the publisher is too slow or `must_stop(now)` returns true.
     pub(super) fn copy(&self, registry: &Registry, publisher: SlotId, must_stop: &dyn Fn(u64) -> bool) {
         let Some(hazard) = registry.hazards().acquire_for_loan() else { return };
-        let Some((held, context)) = hold(registry, publisher, &hazard) else { return };
+        let Some((held, context)) = protect_transfer(registry, publisher, &hazard) else { return };
         self.peers.read(context, |memory| {
             let Transfer { chunk, array, .. } = held.transfer();
             if let Some(array) = memory.bytes(chunk.segment(), chunk.body() + array.start as u64, array.len()) {
@@ -92,7 +96,7 @@ impl Subscriber {
         });
     }
 
-    /// The lock is free between two blocks, for a take in another thread.
+    /// Releases the lock between blocks, so that another thread can take meanwhile.
     fn copy_blocks(
         &self,
         publisher: SlotId,
@@ -130,8 +134,8 @@ impl Subscriber {
         }
     }
 
-    /// Calls `decode` for a long sample, with the buffer unless another thread is using that. The buffer has a copy
-    /// only of this very sample. `sample` is its publisher and its sequence number in the ring.
+    /// Calls `decode` for a long sample, passing the buffer unless another thread is using it. The buffer's content is
+    /// discarded first unless it is a copy of this sample. `sample` is the publisher and the sequence number.
     pub(crate) fn take(
         &self,
         registry: &Registry,
@@ -152,9 +156,10 @@ impl Subscriber {
         }
         decode(Some(&mut state.buffer))?;
         let used = state.buffer.last_use();
-        let was_invited = state.has_asked && !invitations.has_asked(self.slot);
+        // A publisher clears the request when it sends the invitation.
+        let was_invited = state.wants_invitation && !invitations.has_asked(self.slot);
         state.on_take(used, was_invited);
-        invitations.set_request(self.slot, state.has_asked);
+        invitations.set_request(self.slot, state.wants_invitation);
         Ok(())
     }
 
@@ -170,13 +175,17 @@ impl Subscriber {
     }
 }
 
-/// Protects the open transfer of a publisher, and returns the id of the publisher's context too.
-fn hold<'a>(registry: &'a Registry, publisher: SlotId, hazard: &'a HazardSlot<'_>) -> Option<(HeldTransfer<'a>, u64)> {
+/// Protects the open transfer of a publisher with a hazard. Also returns the id of the publisher's context.
+fn protect_transfer<'a>(
+    registry: &'a Registry,
+    publisher: SlotId,
+    hazard: &'a HazardSlot<'_>,
+) -> Option<(HeldTransfer<'a>, u64)> {
     let transfers = registry.invitations().transfers(publisher)?;
     let cell = registry.graph().hot(publisher.index)?;
     let (index, id) = (cell.owner().0, cell.ctx_id());
     let held = transfers.hold(index, hazard)?;
-    // The slot has had no other owner meanwhile.
+    // Check that the slot was not reused meanwhile.
     registry.graph().slot_state(publisher)?;
     Some((held, id))
 }
@@ -195,7 +204,8 @@ impl State {
         self.origin.is_some()
     }
 
-    /// Decides whether to ask for an invitation to the next message.
+    /// Decides whether to request an invitation for the next message. `Moved`: the message has received the copy, so
+    /// read-ahead paid off. `Useless`: the message has no long array or already had room for it, so a copy cannot help.
     fn on_take(&mut self, used: BufferUse, was_invited: bool) {
         self.used_at = mono_ns();
         let has_given_up = std::mem::take(&mut self.has_given_up);
@@ -205,7 +215,7 @@ impl State {
             self.backoff = self.next_backoff;
             self.next_backoff = (2 * self.next_backoff + 1).min(MAX_BACKOFF);
         }
-        self.has_asked = used != BufferUse::Useless && self.backoff == 0;
+        self.wants_invitation = used != BufferUse::Useless && self.backoff == 0;
         self.backoff = self.backoff.saturating_sub(1);
     }
 }
@@ -217,7 +227,7 @@ mod tests {
     /// How many of so many messages a subscription is invited to, if each invitation has this result.
     fn invitations(state: &mut State, messages: usize, result: BufferUse) -> usize {
         let take = |_: &usize| {
-            let is_invited = state.has_asked;
+            let is_invited = state.wants_invitation;
             state.on_take(if is_invited { result } else { BufferUse::Empty }, is_invited);
             is_invited
         };
@@ -237,7 +247,7 @@ mod tests {
     fn invitations_of_a_slow_publisher_become_rare() {
         let mut state = State::default();
         let take = |_: &usize| {
-            let is_invited = state.has_asked;
+            let is_invited = state.wants_invitation;
             state.has_given_up = is_invited;
             state.on_take(if is_invited { BufferUse::Moved } else { BufferUse::Empty }, is_invited);
             is_invited

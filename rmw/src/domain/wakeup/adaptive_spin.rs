@@ -2,7 +2,8 @@
 //!
 //! Sleeping and being woken costs a system call on each side, and several microseconds of latency. If the awaited event
 //! comes sooner than that, polling is cheaper and faster. Otherwise polling wastes CPU time. A thread cannot know in
-//! advance, so it polls only as long as its [`PollBudget`] allows.
+//! advance, so it polls only as long as its [`PollBudget`] allows. A successful poll adds ("earns") the time that it
+//! has saved to that budget, and time spent polling is deducted.
 //!
 //! A thread that polls does not yield. On a busy CPU the next thread to run would keep the CPU for milliseconds, while
 //! a sleeping thread that is woken gets it at once. A polling thread has not announced that it sleeps, so no other
@@ -21,10 +22,8 @@ use shoal_shm::wait::{poll_until, Scheduling};
 use crate::domain::wakeup::poll_budget::{Nanos, PollBudget, SLEEP_COST};
 use crate::values::error::{Error, Result};
 
-/// The environment variable that turns polling off.
 const POLLING_VARIABLE: &str = "SHOAL_POLLING";
 
-/// Whether the threads of this process may poll.
 static MAY_POLL: AtomicBool = AtomicBool::new(true);
 
 /// Turns polling on or off for this process, as the environment says.
@@ -33,7 +32,8 @@ pub(crate) fn read_environment() -> Result<()> {
     Ok(())
 }
 
-/// Whether the calling thread may poll, as far as it knows its scheduling. Only such threads take part in read-ahead.
+/// Whether the calling thread may poll, according to its cached scheduling policy. Only such threads take part in
+/// read-ahead.
 pub(crate) fn may_poll() -> bool {
     MAY_POLL.load(Ordering::Relaxed) && Scheduling::of_thread() == Scheduling::SeveralCpus
 }
@@ -46,19 +46,18 @@ fn is_on(value: &OsStr) -> Result<bool> {
     }
 }
 
-/// What a poll earns in a lock-step run. Only one thread works at a time there, so each wake-up delays the whole run,
-/// while the other CPUs are idle.
+/// What a successful poll earns in a lock-step run. It is high because only one thread works at a time there, so each
+/// wake-up delays the whole run while the other CPUs are idle.
 const TURN_SAVING: Nanos = 100_000;
 
-/// A peer that answers a large message needs about a nanosecond for so many of its bytes: it copies the message out,
-/// and its answer in.
+/// Estimates how long a peer needs to answer a large message: it copies the message out, and its answer in.
 const BYTES_PER_NANOSECOND: usize = 2;
 
-/// The sizes of the messages after which a poll earns that time too. A shorter copy is within [`SLEEP_COST`], and
-/// compared with a longer copy the sleep hardly matters.
+/// After sending a message of such a size, a thread's next poll also earns the peer's estimated copy time. A shorter
+/// copy is within [`SLEEP_COST`], and compared with a longer copy the sleep hardly matters.
 const POLLED_COPIES: RangeInclusive<usize> = 8 << 10..=128 << 10;
 
-/// What one thread knows of its waits. In a library, each thread-local value would cost a function call.
+/// A thread's polling state. It is one struct, because in a shared library each thread-local costs a function call.
 struct Waits {
     budget: Cell<PollBudget>,
     /// What the next poll earns because of the last message that this thread has sent.
@@ -109,8 +108,8 @@ pub struct SlowWait {
 #[derive(Clone, Copy)]
 enum Poll {
     NotYet,
-    /// It has seen work shortly after this time. If another thread gets that work, the poll goes on.
-    EndedAfter(Deadline),
+    /// Polling found work shortly after this time. If another thread takes that work first, polling resumes.
+    Succeeded(Deadline),
     /// The thread sleeps for the rest of the wait.
     GivenUp,
 }
@@ -141,17 +140,17 @@ impl SlowWait {
         }
         let now = match self.poll {
             Poll::NotYet => self.start,
-            Poll::EndedAfter(_) => Deadline::now(),
+            Poll::Succeeded(_) => Deadline::now(),
             Poll::GivenUp => return false,
         };
         let limit = Deadline::at(self.start.nanos() + poll_time);
         if let Some(time) = poll_until(now, end.map_or(limit, |end| end.min(limit)), found) {
-            self.poll = Poll::EndedAfter(time);
+            self.poll = Poll::Succeeded(time);
             return true;
         }
         self.poll = Poll::GivenUp;
         let now = Deadline::now();
-        // A thread that was preempted meanwhile has not used all of that time.
+        // Deduct at most `poll_time`: if more has passed, the thread was preempted and used no CPU.
         update_budget(|budget| budget.pay(self.time_until(now).min(poll_time)));
         end.is_some_and(|end| end <= now)
     }
@@ -161,10 +160,10 @@ impl SlowWait {
         now.nanos().saturating_sub(self.start.nanos())
     }
 
-    /// Ends the wait, which has `found` what it has waited for, or not.
+    /// Ends the wait and updates the budget. `found`: the wait has found what it was waiting for.
     #[inline(always)]
     pub fn end(self, found: bool) {
-        if let Poll::EndedAfter(time) = self.poll {
+        if let Poll::Succeeded(time) = self.poll {
             update_budget(|budget| {
                 budget.pay(self.time_until(time));
                 budget.earn(if found { self.saving } else { 0 });

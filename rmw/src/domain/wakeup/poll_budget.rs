@@ -2,11 +2,12 @@
 //!
 //! A poll that finds something saves a sleep. So the thread earns the CPU time of a sleep for it, and pays for the time
 //! that it has polled. Two threads that answer each other at once keep earning. A thread that waits for a timer's
-//! messages, at whatever rate, runs out of time and sleeps.
+//! messages, at whatever rate, uses up its budget and sleeps.
 //!
-//! Two sleeping threads cannot see that polling would pay, because each waits for the other to wake up. So a thread
-//! whose sleeps are short gets time for *trials*. A rare long trial lasts for many exchanges with a sleeping peer. One
-//! of the peer's frequent short trials falls into it and succeeds, and then both threads earn.
+//! Two threads that both sleep never learn that polling would pay off, because each waits for the other to wake up. A
+//! thread whose sleeps are short therefore gets free polling time, a *trial*. Most trials are short. A rare long trial
+//! lasts for many exchanges, so one of the peer's short trials overlaps it and succeeds. From then on both threads
+//! earn.
 //!
 //! Thus polling costs at most what it saves, plus the trials: an eighth of a saving for each sleep.
 
@@ -19,7 +20,7 @@ pub(super) const SLEEP_COST: Nanos = 6_000;
 /// The longest poll. It covers the wake-up of a peer that has fallen asleep, also in a virtual machine.
 const MAX_POLL: Nanos = 200_000;
 
-/// The most time that a thread can save up. It carries an exchange through some late answers.
+/// The most time that a thread can save up. It lets polling continue despite a few late answers.
 const MAX_BALANCE: Nanos = 2_000_000;
 
 /// A thread gets a trial after this many short sleeps in a row.
@@ -30,7 +31,6 @@ const SLEEPS_PER_LONG_TRIAL: u32 = 2048;
 
 const LONG_TRIAL: Nanos = SLEEP_COST * (SLEEPS_PER_LONG_TRIAL / SLEEPS_PER_TRIAL) as Nanos;
 
-/// The time that one thread has for polling.
 #[derive(Clone, Copy)]
 pub(super) struct PollBudget {
     balance: Nanos,

@@ -1,5 +1,5 @@
-//! Helpers for the unread marks: bits that tell a reader which data writers have sent samples. The bits are in the
-//! reader's [`HotCell`]. Data writers that share a bit form a class.
+//! Helpers to find out what a reader has not read yet: from the unread mask in its [`HotCell`], or from its table of
+//! acknowledgements, which has a sequence number for each publisher.
 
 use std::time::Duration;
 
@@ -11,15 +11,14 @@ use crate::values::error::{Error, Result};
 /// How often a sleeping thread wakes to check for killed processes, which send no wake-up.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(500);
 
-/// The bit of a data writer in a reader's `pending` and `draining` masks. Registry slots share these bits in 64
-/// classes.
+/// The bit of a data writer's class in a reader's unread mask.
 pub(crate) fn class_bit(slot: SlotId) -> u64 {
     unread::class_of(slot.index)
 }
 
-/// The key of a publisher's second entry in a reader's table of acknowledgements. For a relay, which represents a
-/// subscription on another computer, it says how far the samples have arrived there. For a reader with a filter, it
-/// says how far the reader has rejected or copied them.
+/// The key of an additional entry for a publisher in the table of acknowledgements. For a relay, which represents a
+/// subscription on another computer, the entry says how far the samples have arrived there. For a reader with a filter,
+/// it says how far the reader has rejected or copied them.
 pub(crate) fn arrived_key(publisher: SlotId) -> u64 {
     publisher.word() | 1 << 62
 }

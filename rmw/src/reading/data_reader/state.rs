@@ -279,7 +279,7 @@ impl Drop for ReaderState {
             self.set_demand(None);
             setup.context.registry().slots().withdraw(setup.slot);
             self.queue.sources.free_acks();
-            setup.context.collect_drained();
+            setup.context.free_closed_writers();
         }
     }
 }

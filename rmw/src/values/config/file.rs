@@ -12,8 +12,8 @@
 //! journal-age = 86400         # for this many seconds
 //! journal-sync = true         # publishing waits for the disk
 //! ```
-//! A bound that is left out does not apply. A subscription's own bounds (`SubscriptionBounds::set`) replace those of
-//! the file. The first slash of a topic may be left out. `when-behind` may have an underscore, and its values capitals.
+//! A bound that is omitted does not apply. A subscription's own bounds (`SubscriptionBounds::set`) replace those of the
+//! file. A topic's leading slash is optional. `when-behind` may be spelled with `_`, and its value is case-insensitive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -36,13 +36,13 @@ pub(crate) struct Config {
     /// By their names as written in the file.
     topics: BTreeMap<String, Topic>,
     qos: Vec<QosOverride>,
-    /// The lines about overrides that were logged.
+    /// The log lines about overrides so far, so that none is logged twice.
     logged: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct RawConfig {
     #[serde(default)]
     topics: BTreeMap<Spanned<String>, Topic>,
     #[serde(default)]
@@ -116,7 +116,7 @@ impl Config {
     }
 
     fn parse(text: &str) -> std::result::Result<Config, String> {
-        let written: Written = toml::from_str(text).map_err(|error| toml_error(text, &error))?;
+        let written: RawConfig = toml::from_str(text).map_err(|error| toml_error(text, &error))?;
         for name in written.topics.keys().filter(|name| !is_name_of_topic(name.as_ref())) {
             let line = line_at(text.as_bytes(), name.span().start);
             log::warn!(

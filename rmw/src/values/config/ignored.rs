@@ -1,6 +1,6 @@
 //! Environment variables with which a user asks for something that this middleware does not do.
 
-/// The settings with which users ask another middleware for the network. Some of them can change QoS, too.
+/// The variables that configure the networking of other middlewares. Some of them can change QoS, too.
 const NETWORK: [&str; 11] = [
     "ROS_STATIC_PEERS",
     "ROS_DISCOVERY_SERVER",
@@ -18,7 +18,7 @@ const NETWORK: [&str; 11] = [
 /// The setting with which Fast DDS takes QoS from a file.
 const QOS_FROM_XML: &str = "RMW_FASTRTPS_USE_QOS_FROM_XML";
 
-/// The advice for everybody who misses another computer.
+/// Advice for a user who expects to reach another computer.
 pub const HOW_TO_CONNECT: &str = "to connect a computer on DDS, start `shoal bridge --dds`; for one on rmw_shoal or \
                                   rmw_zenoh_cpp, start `shoal bridge --connect HOST:7447`, and there \
                                   `shoal bridge --listen 0.0.0.0:7447` or rmw_zenohd";
@@ -39,7 +39,7 @@ pub fn asks_for_security() -> bool {
     value("ROS_SECURITY_ENABLE").is_some_and(|value| !["false", "0", "no", "off"].contains(&&*value.to_lowercase()))
 }
 
-/// The variables that ask another middleware for the network, among those for which `value` returns something.
+/// The networking variables of other middlewares that are set. `value` looks up a variable.
 pub fn network_settings(value: impl Fn(&str) -> Option<String>) -> impl Iterator<Item = &'static str> {
     NETWORK.into_iter().filter(move |name| value(name).is_some_and(|value| !value.is_empty() && value != "0"))
 }

@@ -25,7 +25,7 @@ const RELIABILITIES: [(&str, Reliability); 2] =
 const DURABILITIES: [(&str, Durability); 2] =
     [("volatile", Durability::Volatile), ("transient-local", Durability::TransientLocal)];
 
-/// Policies that replace those which a node asks for. `Display` gives its table.
+/// Policies that replace those which a node requests. `Display` prints the override as a TOML table.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
 pub struct QosOverride {

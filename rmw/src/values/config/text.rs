@@ -1,4 +1,4 @@
-//! Reads TOML files as people save and type them.
+//! Helpers for hand-written TOML files: tolerant parsing of names and keywords, and helpful errors for wrong encodings.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -17,7 +17,7 @@ pub fn toml_text(bytes: &[u8]) -> Result<&str, String> {
     })
 }
 
-/// The message for an error in `text`. It names a character that only looks right, as in text from a web page.
+/// The message for an error in `text`. It points out a non-ASCII character in the line, such as a pasted curly quote.
 pub fn toml_error(text: &str, error: &toml::de::Error) -> String {
     let mut message = error.to_string().trim_end().to_owned();
     let line = error.span().and_then(|span| text.lines().nth(line_at(text.as_bytes(), span.start) - 1));
@@ -54,7 +54,7 @@ pub fn full_name<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error>
     Ok(format!("/{}", given.trim_start_matches('/')))
 }
 
-/// Reads one of these words. It may have capitals, and `_` in place of `-`.
+/// Parses one of these keywords, ignoring case and accepting `_` for `-`.
 pub(super) fn word<'de, T: Copy, D: Deserializer<'de>>(key: &str, words: &[(&str, T)], from: D) -> Result<T, D::Error> {
     let given = String::deserialize(from)?;
     let plain = given.to_ascii_lowercase().replace('_', "-");

@@ -3,18 +3,19 @@
 //! An events executor takes in the order of the calls, and programs rely on it: rclcpp drops the feedback of an action
 //! that it gets before the response to the goal.
 //!
-//! A round checks one entry after the other, so it may miss a response, and then find a message that was sent after
-//! that response. Such a message was sent after the round began. So it is left to the next round.
+//! The thread fills the queue in *rounds*. A round checks the callbacks' endpoints one by one, so it may miss a
+//! response and then find a message that was sent after it. To keep the order, messages that were sent after the round
+//! began are left to the next round.
 
 use crate::domain::callbacks::interface::CallbackKey;
 use crate::values::clock::mono_ns;
 
-/// An entry's callback, and the total of its arrivals that the call has to report.
+/// A call that reports a callback's arrivals up to the running total `total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
     pub(super) key: CallbackKey,
     /// The serial number of the `set` call that installed the callback.
-    pub(super) setting: u64,
+    pub(super) serial: u64,
     pub(super) total: u64,
 }
 
@@ -23,9 +24,9 @@ pub(super) struct Call {
 pub(super) struct CallQueue {
     /// When the round began, in ns of CLOCK_MONOTONIC.
     start: u64,
-    /// How many calls senders had left to the thread by then. The round finds all of them.
+    /// How many calls senders had deferred to the callback thread when the round began. The round finds all of them.
     deferred: u64,
-    /// With their send times. After [`sort`](Self::sort), the next call is the last one.
+    /// The calls, with the send times of their messages. After [`sort`](Self::sort), the next call is the last one.
     calls: Vec<(u64, Call)>,
 }
 
@@ -36,8 +37,8 @@ impl CallQueue {
         self.calls.clear();
     }
 
-    /// Adds the arrivals of one entry after the `reported` ones, up to the total of `last`. `times` has the times at
-    /// which the newest arrivals were sent, as far as that is known.
+    /// Queues calls for one callback's arrivals from `reported + 1` to `last.total`. `times` has the send times of the
+    /// newest arrivals. Arrivals that were overwritten or already taken have none.
     pub(super) fn add(&mut self, reported: u64, last: Call, times: &mut [u64]) {
         times.sort_unstable();
         let unreported = usize::try_from(last.total - reported).unwrap_or(usize::MAX);
@@ -49,18 +50,20 @@ impl CallQueue {
         }
         let due = times.iter().take_while(|time| !self.is_during_round(**time)).count();
         if due == 0 && times.len() < unreported {
-            // A fast publisher may replace the whole queue in each round, and must not starve the callback.
+            // All remaining messages are too new, because a fast publisher has overwritten the older ones. That can
+            // happen in every round, so report one arrival anyway, or the callback would starve.
             self.calls.push((self.start, Call { total: reported + 1, ..last }));
             return;
         }
         for (index, time) in times[..due].iter().enumerate() {
-            // The takes for messages that are gone find nothing only if they come last.
+            // Report the overwritten arrivals with the last call. Reported earlier, they would make the executor take
+            // later messages out of order. At the end, the extra takes just find nothing.
             let total = if index + 1 == times.len() { last.total } else { reported + 1 + index as u64 };
             self.calls.push((*time, Call { total, ..last }));
         }
     }
 
-    /// A time in the future is wrong, and must not hold back a call.
+    /// Whether `time` is after the start of the round. A time in the future is invalid, and must not delay a call.
     fn is_during_round(&self, time: u64) -> bool {
         time > self.start && time <= mono_ns()
     }
@@ -68,11 +71,11 @@ impl CallQueue {
     /// Ends the round.
     pub(super) fn sort(&mut self) {
         self.calls.sort_unstable_by_key(|(time, call)| std::cmp::Reverse((*time, call.key, call.total)));
-        // One call reports the arrivals of an entry that follow each other.
+        // Merge consecutive calls of the same callback into the one with the highest total.
         self.calls.dedup_by_key(|(_, call)| call.key);
     }
 
-    /// Once no call is left: how many of the senders' calls are dealt with.
+    /// If the queue is empty, how many deferred calls have been handled.
     pub(super) fn caught_up(&self) -> Option<u64> {
         self.calls.is_empty().then_some(self.deferred)
     }
@@ -91,7 +94,7 @@ mod tests {
         let mut call_queue = CallQueue::default();
         call_queue.begin_round(0, 100);
         for (key, (total, times)) in (0..).zip(entries) {
-            call_queue.add(0, Call { key, setting: 0, total: *total }, &mut times.to_vec());
+            call_queue.add(0, Call { key, serial: 0, total: *total }, &mut times.to_vec());
         }
         call_queue.sort();
         std::iter::from_fn(|| call_queue.next()).map(|call| (call.key, call.total)).collect()

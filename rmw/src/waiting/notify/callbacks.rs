@@ -1,4 +1,8 @@
 //! The notifier's implementation of [`Callbacks`], which entities, senders and the context use.
+//!
+//! One thread at a time counts the arrivals for a callback or calls it, and `State::busy` records which. That is the
+//! context's callback thread, a thread that sets a callback, or a sender in the same context. The [parent
+//! module](super) has the rules.
 
 use std::sync::Arc;
 
@@ -33,7 +37,7 @@ impl Callbacks for Notifier {
 
     fn set(self: Arc<Self>, id: CallbackId, registry: &Arc<Registry>, new: Option<NewCallback>) -> Result<()> {
         let key = id.key;
-        // Count before taking our lock: no thread may ask for a reader's lock while it holds ours.
+        // Count before taking our lock: counting takes the reader's lock, which must never be taken after ours.
         let arrivals = new.as_ref().map(|(_, source)| source.count_arrivals()).unwrap_or_default();
         let mut state = self.state.lock();
         // Wait until no other thread is counting, which is short. This thread has to make the new callback's first
@@ -42,12 +46,14 @@ impl Callbacks for Notifier {
         if new.is_some() {
             thread::start(&self, &mut state, registry)?;
         }
-        state.settings += 1;
-        let setting = state.settings;
-        let old = state.install(id, setting, arrivals, new);
+        state.last_serial += 1;
+        let serial = state.last_serial;
+        let old = state.install(id, serial, arrivals, new);
         state.update_doorbell(registry, id.slot);
+        // Report the messages that are already waiting. If a call is running, the callback thread does that later.
         let backlog = if state.busy.is_none() { state.begin(key, arrivals.arrived) } else { None };
-        self.wait_while(&mut state, |busy| busy.key == key && busy.call.is_some_and(|call| call < setting));
+        // Wait until the callback that was replaced has returned.
+        self.wait_while(&mut state, |busy| busy.key == key && busy.call.is_some_and(|call| call < serial));
         drop(state);
         // Drop the old callback without our lock: it may own anything, and dropping that may call into this crate.
         drop(old);
@@ -58,7 +64,7 @@ impl Callbacks for Notifier {
             // The callback has forked, and returned in the child.
             return Ok(());
         }
-        // In a lock-step run the thread has to show the gate which endpoints have callbacks now.
+        // In a lock-step run the callback thread must tell the scheduler which endpoints have callbacks now.
         if self.needs_thread(key, registry) || registry.turns().is_in_lock_step() {
             wake_thread(registry);
         }
@@ -79,10 +85,11 @@ impl Callbacks for Notifier {
     fn has_pending_call(&self, id: CallbackId, registry: &Registry, arrived: u64) -> bool {
         let mut state = self.state.lock();
         let is_called = state.busy.is_some_and(|busy| busy.key == id.key && busy.call.is_some());
-        if state.is_own_thread() || !(is_called || state.is_due(id.key, arrived)) {
+        if state.is_notifier_or_busy_thread() || !(is_called || state.is_due(id.key, arrived)) {
             return false;
         }
-        let is_first = !std::mem::replace(&mut state.awaited, true);
+        let is_first = !state.has_event_waiter;
+        state.has_event_waiter = true;
         drop(state);
         if is_first {
             // This thread found the arrivals by polling, so the notifier's thread may not have been woken for them.
@@ -93,24 +100,25 @@ impl Callbacks for Notifier {
 
     fn is_called(&self, id: CallbackId) -> bool {
         let state = self.state.lock();
-        !state.is_own_thread() && state.busy.is_some_and(|busy| busy.key == id.key && busy.call.is_some())
+        !state.is_notifier_or_busy_thread() && state.busy.is_some_and(|busy| busy.key == id.key && busy.call.is_some())
     }
 
     fn call_for(&self, registry: &Registry, to: SlotId) -> bool {
         if registry.turns().is_in_lock_step() {
-            // In a lock-step run (a deterministic replay) the context's thread makes all calls, in the order that the
-            // run chooses.
+            // In a lock-step run the callback thread makes all calls, in the order that the run chooses.
             return false;
         }
         let mut state = self.state.lock();
-        let (mut messages, mut others) = (None, false);
-        for entry in state.of_messages(to) {
+        let mut messages = None;
+        let mut has_event_callbacks = false;
+        for entry in state.triggered_by_messages(to) {
             match entry.kind {
                 CallbackKind::Messages => messages = Some(entry.source.clone()),
-                CallbackKind::StreamState | CallbackKind::Peers => others = true,
+                CallbackKind::StreamState | CallbackKind::Peers => has_event_callbacks = true,
             }
         }
-        let Some(source) = messages else { return !others };
+        let Some(source) = messages else { return !has_event_callbacks };
+        // Defer to the callback thread if a call is running, or if this call would overtake a deferred one.
         if state.busy.is_some() || state.deferred != state.caught_up {
             state.deferred += 1;
             return false;
@@ -130,7 +138,8 @@ impl Callbacks for Notifier {
         if self.begin_call(key, arrived).is_some_and(|due| self.call(due)) {
             registry.doorbell().wake();
         }
-        !others && !needs_polling
+        // Only the callback thread handles event callbacks and timed checks.
+        !has_event_callbacks && !needs_polling
     }
 
     fn mute(&self) {
@@ -141,7 +150,7 @@ impl Callbacks for Notifier {
         self.mute();
         self.request_end();
         let state = self.state.lock();
-        if state.thread.is_none() || state.is_own_thread() {
+        if state.thread.is_none() || state.is_notifier_or_busy_thread() {
             return;
         }
         drop(state);

@@ -16,8 +16,8 @@ use crate::domain::lock_step::thread::Awaited;
 /// the notifier stops.
 #[cold]
 pub(super) fn next_call(notifier: &Notifier, registry: &Registry) -> Option<DueCall> {
-    let settings = notifier.state.lock().settings;
-    match notifier.gate.pass(registry, &mut GatedCalls { notifier, settings }) {
+    let last_serial = notifier.state.lock().last_serial;
+    match notifier.gate.pass(registry, &mut GatedCalls { notifier, last_serial }) {
         GateResult::Found(due) => Some(due),
         GateResult::TimedOut | GateResult::Released => None,
     }
@@ -25,9 +25,9 @@ pub(super) fn next_call(notifier: &Notifier, registry: &Registry) -> Option<DueC
 
 struct GatedCalls<'a> {
     notifier: &'a Notifier,
-    /// How often callbacks had been set or removed when the thread entered the gate. After a further change the thread
-    /// leaves the gate, and enters it again with the new endpoints.
-    settings: u64,
+    /// The number of `set` calls when the thread entered the gate. After a further change the thread leaves the gate,
+    /// and enters it again with the new endpoints.
+    last_serial: u64,
 }
 
 impl GatedCalls<'_> {
@@ -68,7 +68,7 @@ impl Waiter for GatedCalls<'_> {
 
     fn must_leave(&self) -> bool {
         let state = self.notifier.state.lock();
-        state.stopping || state.settings != self.settings
+        state.stopping || state.last_serial != self.last_serial
     }
 
     fn collect(&mut self, scope: Scope) -> Option<DueCall> {

@@ -1,5 +1,8 @@
-//! The notifier: which callback is being called, and waiting for calls to end. One call runs at a time. `State::busy`
-//! records the callback for which a thread is counting new messages or events, or which it is calling.
+//! The notifier, which calls the user's callbacks of one context, one at a time. A thread first counts a callback's new
+//! messages or events, and then calls it. `State::busy` records that thread, and other threads wait until it is
+//! cleared.
+//!
+//! [`Context::new`] is here because it creates the notifier, which is in a higher layer than the context.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
@@ -32,12 +35,11 @@ impl Context {
 /// The callbacks of one context.
 pub(super) struct Notifier {
     pub(super) state: Mutex<State>,
-    /// [`State::is_muted`].
+    /// The same flag as [`State::is_muted`], so that a shutdown can set it without the lock.
     pub(super) is_muted: Arc<AtomicBool>,
     /// Notified when `busy` changes, and when the notifier's thread ends.
     pub(super) changed: Condvar,
-    /// Where the context's threads wait for their turn in a lock-step run, in which one thread of the domain works at a
-    /// time.
+    /// Where the context's threads wait for their turn in a lock-step run.
     pub(super) gate: Arc<Gate>,
     pub(super) read_ahead: Arc<ReadAhead>,
 }
@@ -75,7 +77,7 @@ impl Notifier {
         })
     }
 
-    /// Makes the notifier's thread end when it is next woken.
+    /// Makes the notifier's thread exit when it is next woken.
     pub(super) fn request_end(&self) {
         self.state.lock().stopping = true;
         self.changed.notify_all();
@@ -112,19 +114,21 @@ impl Notifier {
         // gone.
         let _ = catch_unwind(AssertUnwindSafe(|| callback(count)));
         let _ = catch_unwind(AssertUnwindSafe(|| drop(callback)));
+        // If the callback has forked and this is the child, the lock may be held forever.
         if fork != fork_generation() {
             return false;
         }
         let mut state = self.state.lock();
         state.busy = None;
-        let awaited = std::mem::take(&mut state.awaited) && !state.stopping;
+        let has_event_waiter = std::mem::take(&mut state.has_event_waiter) && !state.stopping;
         drop(state);
         self.changed.notify_all();
-        awaited
+        has_event_waiter
     }
 
+    /// Waits while `busy` satisfies `runs`. The callback thread and the busy thread never wait, to avoid deadlock.
     pub(super) fn wait_while(&self, state: &mut MutexGuard<'_, State>, runs: impl Fn(Busy) -> bool) {
-        while !state.is_own_thread() && state.busy.is_some_and(&runs) {
+        while !state.is_notifier_or_busy_thread() && state.busy.is_some_and(&runs) {
             self.changed.wait(state);
         }
     }

@@ -1,4 +1,7 @@
-//! The callbacks of a context, and which of them is being called.
+//! The notifier's state: the callbacks of a context, how many arrivals each has reported, and which is being called.
+//!
+//! An arrival is a message or an event. A thread first *counts* an entry's arrivals, and then calls the callback with
+//! the number of unreported ones. Only one thread at a time does either, and `State::busy` records which.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,21 +26,23 @@ pub(super) fn first_key(slot: SlotId) -> CallbackKey {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) entries: BTreeMap<CallbackKey, Entry>,
-    keys: u32,
-    pub(super) settings: u64,
+    last_key_suffix: u32,
+    /// Each call of `set` gets the next serial number.
+    pub(super) last_serial: u64,
+    /// The context's callback thread, once it is started.
     pub(super) thread: Option<ThreadId>,
     pub(super) ended: bool,
     pub(super) stopping: bool,
     /// Set by a shutdown, which takes no lock.
     pub(super) is_muted: Arc<AtomicBool>,
     pub(super) busy: Option<Busy>,
-    /// How many calls senders have left to the context's thread, and how many of those it has begun. While they differ,
-    /// no sender makes a call itself, which would overtake an earlier one.
+    /// How many calls senders have deferred to the callback thread, and how many of those it has begun. While they
+    /// differ, no sender makes a call itself, which would overtake an earlier one.
     pub(super) deferred: u64,
     pub(super) caught_up: u64,
     /// Whether a thread waits to report an event until the event's callback has run, and has to be woken after that
     /// call.
-    pub(super) awaited: bool,
+    pub(super) has_event_waiter: bool,
 }
 
 pub(super) struct Entry {
@@ -46,7 +51,7 @@ pub(super) struct Entry {
     pub(super) slot: SlotId,
     pub(super) kind: CallbackKind,
     /// The serial number of the `set` call that installed or cleared the current callback.
-    pub(super) setting: u64,
+    pub(super) serial: u64,
     /// How many arrivals were reported, or were already consumed before there was a callback.
     pub(super) reported: u64,
 }
@@ -87,12 +92,12 @@ impl State {
         if kind == CallbackKind::Messages {
             return first_key(slot);
         }
-        self.keys = self.keys.checked_add(1).unwrap_or(1);
-        first_key(slot) | u64::from(self.keys)
+        self.last_key_suffix = self.last_key_suffix.checked_add(1).unwrap_or(1);
+        first_key(slot) | u64::from(self.last_key_suffix)
     }
 
     /// Whether the calling thread is the notifier's, or is in a call.
-    pub(super) fn is_own_thread(&self) -> bool {
+    pub(super) fn is_notifier_or_busy_thread(&self) -> bool {
         let this = std::thread::current().id();
         self.thread == Some(this) || self.busy.is_some_and(|busy| busy.thread == this)
     }
@@ -103,7 +108,7 @@ impl State {
     }
 
     /// The callbacks of an endpoint that an arriving message may make due.
-    pub(super) fn of_messages(&self, slot: SlotId) -> impl Iterator<Item = &Entry> {
+    pub(super) fn triggered_by_messages(&self, slot: SlotId) -> impl Iterator<Item = &Entry> {
         let entries =
             self.entries.range(first_key(slot)..=first_key(slot) | CallbackKey::from(u32::MAX)).map(|(_, entry)| entry);
         entries.filter(|entry| entry.callback.is_some() && entry.kind != CallbackKind::Peers)
@@ -112,7 +117,7 @@ impl State {
     /// Makes senders to an endpoint wake the callback thread if a callback of the endpoint needs that, and not wake it
     /// otherwise.
     pub(super) fn update_doorbell(&self, registry: &Registry, slot: SlotId) {
-        match self.of_messages(slot).next() {
+        match self.triggered_by_messages(slot).next() {
             Some(_) => registry.own(slot).listen(DoorbellId::CALLBACKS),
             None => registry.own(slot).stop_listening(DoorbellId::CALLBACKS),
         }
@@ -136,37 +141,39 @@ impl State {
         }
         let entry = self.entries.get_mut(&key)?;
         let callback = entry.callback.clone()?;
-        let count = arrived - std::mem::replace(&mut entry.reported, arrived);
-        self.busy = Some(Busy { key, call: Some(entry.setting), thread: std::thread::current().id() });
+        let count = arrived - entry.reported;
+        entry.reported = arrived;
+        self.busy = Some(Busy { key, call: Some(entry.serial), thread: std::thread::current().id() });
         Some(DueCall { callback, count: usize::try_from(count).unwrap_or(usize::MAX) })
     }
 
     /// Like [`begin`](Self::begin), for a call from the call queue. The key may belong to another entity by now.
     pub(super) fn begin_if_still_set(&mut self, call: Call) -> Option<DueCall> {
-        self.entries.get(&call.key).filter(|entry| entry.setting == call.setting)?;
+        self.entries.get(&call.key).filter(|entry| entry.serial == call.serial)?;
         self.begin(call.key, call.total)
     }
 
-    /// Sets a callback, and returns the earlier one.
+    /// Sets or clears a callback, and returns the earlier one. A callback that replaces none is not told of arrivals
+    /// that can no longer be taken.
     pub(super) fn install(
         &mut self,
         id: CallbackId,
-        setting: u64,
+        serial: u64,
         arrivals: ArrivalCount,
         new: Option<NewCallback>,
     ) -> Option<Callback> {
         let gone = arrivals.arrived.saturating_sub(arrivals.available);
         let Some((callback, source)) = new else {
             let entry = self.entries.get_mut(&id.key)?;
-            entry.setting = setting;
+            entry.serial = serial;
             return entry.callback.take();
         };
-        let fresh = || Entry { source, callback: None, slot: id.slot, kind: id.kind, setting, reported: gone };
+        let fresh = || Entry { source, callback: None, slot: id.slot, kind: id.kind, serial, reported: gone };
         let entry = self.entries.entry(id.key).or_insert_with(fresh);
         if entry.callback.is_none() {
             entry.reported = entry.reported.max(gone);
         }
-        entry.setting = setting;
+        entry.serial = serial;
         entry.callback.replace(callback)
     }
 }

@@ -1,5 +1,6 @@
 //! The context's callback thread. The thread counts the arrivals of each callback's [`Entry`], and calls the callback
-//! if there are new ones.
+//! if there are new ones. One pass over the entries is a *round*. It queues the calls, which are then made in the order
+//! of sending.
 
 use std::sync::{Arc, Weak};
 
@@ -17,8 +18,7 @@ use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 
-/// The stack size of the callback thread. Callbacks are user code, so they get the default stack of a C program's
-/// threads.
+/// Callbacks are user code, so they get the default stack of a C program's threads.
 const STACK_BYTES: usize = 8 << 20;
 
 /// Starts the thread if there is none.
@@ -54,17 +54,17 @@ impl Drop for ThreadExit<'_> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     /// The thread has started, or has found a reason not to sleep. It checks all entries.
-    Busy,
+    Scanning,
     /// The thread has slept. Most wake-ups bring one message, so it checks only the readers with unread samples.
     Woken,
     /// The thread checks all entries, and sleeps unless a call is due.
-    Idle,
+    Parking,
 }
 
 fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let _exit = ThreadExit(notifier);
     let mut finder = CallFinder { notifier, call_queue: CallQueue::default(), send_times: Vec::new() };
-    let mut phase = Phase::Busy;
+    let mut phase = Phase::Scanning;
     while let Some(mut state) = notifier.lock_when_idle() {
         let call = finder.call_queue.next();
         state.caught_up = finder.call_queue.caught_up().unwrap_or(state.caught_up);
@@ -76,16 +76,18 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
             drop(state);
             // The registry is dropped with the context, which has stopped this thread.
             let Some(registry) = registry.upgrade() else { return };
-            if phase == Phase::Idle && registry.turns().is_in_lock_step() {
+            if phase == Phase::Parking && registry.turns().is_in_lock_step() {
                 lock_step::next_call(notifier, &registry)
             } else {
                 phase = finder.find_calls(phase, &registry);
                 None
             }
         };
-        let awaited = due.is_some_and(|due| notifier.call(due));
-        if let Some(registry) = awaited.then(|| registry.upgrade()).flatten() {
-            registry.doorbell().wake();
+        let has_event_waiter = due.is_some_and(|due| notifier.call(due));
+        if has_event_waiter {
+            if let Some(registry) = registry.upgrade() {
+                registry.doorbell().wake();
+            }
         }
     }
 }
@@ -112,11 +114,11 @@ impl Notifier {
     }
 }
 
-/// Finds the calls that are due. It reuses its lists, so that a warm round allocates nothing.
+/// Finds the calls that are due. It reuses its lists, so that a round normally allocates nothing.
 struct CallFinder<'a> {
     notifier: &'a Notifier,
     call_queue: CallQueue,
-    /// Of the entry that is being counted.
+    /// The send times of the messages of the entry that is being counted.
     send_times: Vec<u64>,
 }
 
@@ -127,12 +129,12 @@ impl CallFinder<'_> {
         match phase {
             Phase::Woken => {
                 self.round(phase, |entry| entry.has_unread(registry));
-                Phase::Idle
+                Phase::Parking
             }
-            Phase::Busy if self.round(phase, Entry::needs_count).is_any_due => Phase::Busy,
-            Phase::Busy => Phase::Idle,
-            Phase::Idle if self.sleep(registry) => Phase::Woken,
-            Phase::Idle => Phase::Busy,
+            Phase::Scanning if self.round(phase, Entry::needs_count).is_any_due => Phase::Scanning,
+            Phase::Scanning => Phase::Parking,
+            Phase::Parking if self.sleep(registry) => Phase::Woken,
+            Phase::Parking => Phase::Scanning,
         }
     }
 
@@ -140,7 +142,7 @@ impl CallFinder<'_> {
     fn sleep(&mut self, registry: &Registry) -> bool {
         let parked = registry.park_at(DoorbellId::CALLBACKS);
         // Anything that arrives after this round wakes the thread.
-        let Round { is_any_due, due_time, needs_sweeps } = self.round(Phase::Idle, Entry::needs_count);
+        let Round { is_any_due, due_time, needs_sweeps } = self.round(Phase::Parking, Entry::needs_count);
         if is_any_due || self.notifier.state.lock().stopping || registry.turns().is_in_lock_step() {
             return false;
         }
@@ -159,7 +161,7 @@ impl CallFinder<'_> {
         true
     }
 
-    /// Counts the entries that are chosen, and puts their calls into the call queue.
+    /// Counts the arrivals of the entries that `is_chosen` accepts, and puts their calls into the call queue.
     fn round(&mut self, phase: Phase, is_chosen: impl Fn(&Entry) -> bool) -> Round {
         let mut round = Round::default();
         let deferred = self.notifier.state.lock().deferred;
@@ -169,13 +171,13 @@ impl CallFinder<'_> {
             let Some((&key, entry)) = state.entries.range(next_key..).find(|(_, entry)| is_chosen(entry)) else {
                 break;
             };
-            let (source, setting, reported) = (entry.source.clone(), entry.setting, entry.reported);
+            let (source, serial, reported) = (entry.source.clone(), entry.serial, entry.reported);
             next_key = key + 1;
             state.begin_count(key);
             drop(state);
             self.send_times.clear();
             let total = source.count_with_send_times(reported, &mut self.send_times);
-            if phase == Phase::Idle {
+            if phase == Phase::Parking {
                 round.due_time = round.due_time.into_iter().chain(source.next_due_time().map(Deadline::at)).min();
                 round.needs_sweeps |= source.needs_sweeps();
             }
@@ -184,7 +186,7 @@ impl CallFinder<'_> {
             drop(source);
             if self.notifier.end_count(key, total) && total > reported {
                 round.is_any_due = true;
-                self.call_queue.add(reported, Call { key, setting, total }, &mut self.send_times);
+                self.call_queue.add(reported, Call { key, serial, total }, &mut self.send_times);
             }
         }
         self.call_queue.sort();

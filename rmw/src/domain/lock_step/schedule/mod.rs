@@ -1,5 +1,5 @@
-//! Which thread of a context runs next during the context's turn, and when the turn is over. Waiting threads are held
-//! in the context's gate until they are chosen.
+//! Which thread of a context runs next during the context's turn, and when the turn is over. This is for lock-step
+//! runs, in which waiting threads block in the context's gate until they are chosen.
 //!
 //! A thread with a triggered guard condition comes first, so timers fire before messages of the same step. Then comes
 //! the unread endpoint with the lowest [`EndpointOrder`].
@@ -7,8 +7,8 @@
 //! The chosen thread is done when it waits again. It is also done when it is blocked on a mutex or a condition variable
 //! while the whole process sleeps. One of the waiting threads, the *watcher*, checks for that.
 //!
-//! The schedule makes no system call. Its caller passes in the time, a [`View`] of the registry, and what the kernel
-//! reports of the threads.
+//! The schedule also collects [`Concerns`]: signs that the run may not be repeatable. It makes no system call. Its
+//! caller passes in the time, a [`View`] of the registry, and what the kernel reports of the threads.
 
 #[cfg(test)]
 mod tests;
@@ -40,10 +40,10 @@ pub(super) enum Next {
     Run(Option<SlotId>),
     /// Finish the turn, because nothing is left to do.
     Finish(TurnEnd),
-    /// Check whether all other threads sleep, and call [`Schedule::accept_sleepers`] with this number of changes.
-    Watch(u64),
+    /// Check whether all other threads sleep, and call [`Schedule::accept_sleepers`] with this change count.
+    CheckAsleep(u64),
     /// Wait, because another thread runs.
-    Hold,
+    Wait,
 }
 
 /// An endpoint that a thread has waited for during this run.
@@ -80,10 +80,11 @@ pub(super) struct Schedule {
     endpoints: HashMap<SlotId, Endpoint>,
     /// The last turn that has begun.
     turn: Option<Turn>,
-    /// No turn has ended yet, so some waiting threads may not have reached the gate.
+    /// No turn has ended yet, so some threads may still be on their way from an ordinary wait to the gate.
     is_first_turn: bool,
-    /// The endpoints that a thread waited for before the run, but not yet in the gate. No thread runs until then.
-    awaited: Vec<SlotId>,
+    /// The endpoints that had a waiter before the run, and whose waiter has not reached the gate yet. No thread is
+    /// chosen until all have, or until [`THREAD_TIMEOUT`].
+    missing_endpoints: Vec<SlotId>,
     /// The endpoints that were reported in this turn.
     reported: Vec<SlotId>,
     /// The endpoints that were marked as unread in this turn, but had nothing to report.
@@ -91,7 +92,7 @@ pub(super) struct Schedule {
     chosen: Option<Choice>,
     chosen_at: Instant,
     watcher: Option<ThreadId>,
-    /// Counts what the threads do, so that the watcher notices what happened during its check.
+    /// Incremented when a thread changes its state, so that the watcher can tell that its check is stale.
     changes: u64,
     /// The value of `changes` at which the whole process was found asleep.
     asleep_at: Option<u64>,
@@ -99,7 +100,7 @@ pub(super) struct Schedule {
     has_seen_blocking: bool,
     /// All threads that have waited or taken during this run.
     known: HashSet<ThreadId>,
-    /// How often each thread of the process had left the CPU when the run began.
+    /// The number of context switches of each thread when the run began.
     first_switches: HashMap<ThreadId, u64>,
     pub(super) concerns: Concerns,
 }
@@ -107,8 +108,9 @@ pub(super) struct Schedule {
 impl Schedule {
     /// `threads` are the threads of the process now.
     pub(super) fn new(view: &impl View, now: Instant, run: u32, threads: &[ThreadSnapshot]) -> Schedule {
-        // The first turn ends when all threads sleep. The player wakes them one by one, and can lose the CPU in
-        // between. Without this call, a thread that still sleeps in a wait from before the run would miss steps.
+        // Wake the threads that still sleep in an ordinary wait, so that they move to the gate. The player wakes them
+        // too, but one by one, and it may be preempted in between. The first turn ends as soon as all threads sleep, so
+        // a thread that had not been woken yet would miss steps.
         view.wake_all_threads();
         Schedule {
             run,
@@ -116,7 +118,7 @@ impl Schedule {
             endpoints: HashMap::new(),
             turn: None,
             is_first_turn: true,
-            awaited: view.spun_endpoints(),
+            missing_endpoints: view.spun_endpoints(),
             reported: Vec::new(),
             declined: Vec::new(),
             chosen: None,
@@ -164,6 +166,7 @@ impl Schedule {
         let thread = self.thread(id, false);
         thread.polls = if interest.is_poll { thread.polls } else { 0 };
         thread.only_polls &= interest.is_poll;
+        // A chosen thread that comes back with a zero timeout stays chosen, up to `MAX_POLLS` times in a row.
         let keeps_turn =
             was_chosen && thread.activity == Activity::Busy && interest.is_poll && thread.polls < MAX_POLLS;
         thread.doorbell = Some(doorbell);
@@ -184,6 +187,7 @@ impl Schedule {
         self.changes += 1;
     }
 
+    /// Registers new endpoints, and makes their queues keep all messages until the run ends.
     fn learn_endpoints(&mut self, view: &impl View, interest: &Awaited) {
         for (slot, queue) in &interest.endpoints {
             if !self.endpoints.contains_key(slot) {
@@ -195,22 +199,24 @@ impl Schedule {
         }
     }
 
-    /// Moves the open turn on as far as possible, and returns what the waiting thread `id` has to do.
+    /// Chooses the next thread if none is running, and returns what the waiting thread `id` has to do.
     pub(super) fn next(&mut self, view: &impl View, now: Instant, turn: Turn, id: ThreadId) -> Next {
-        if self.turn.replace(turn) != Some(turn) {
+        if self.turn != Some(turn) {
+            self.turn = Some(turn);
             self.begin_turn(now);
         }
-        let may_wait = now.duration_since(self.chosen_at) < THREAD_TIMEOUT;
-        self.awaited.retain(|slot| !self.endpoints.contains_key(slot) && may_wait);
-        if !self.awaited.is_empty() {
-            return Next::Hold;
+        let is_before_timeout = now.duration_since(self.chosen_at) < THREAD_TIMEOUT;
+        self.missing_endpoints.retain(|slot| !self.endpoints.contains_key(slot) && is_before_timeout);
+        if !self.missing_endpoints.is_empty() {
+            return Next::Wait;
         }
         let is_asleep = self.asleep_at == Some(self.changes);
         if self.chosen.is_none() && (is_asleep || !self.has_work_outside()) {
             self.chosen = self.choose(view, |_| true);
             match self.chosen {
-                Some(choice) => self.call(view, now, choice, id),
-                None if is_asleep || !may_wait || !self.may_expect_a_thread(view) => {
+                Some(choice) => self.wake_chosen(view, now, choice, id),
+                // Nothing is ready. Finish the turn, unless it is worth waiting for a thread that is on its way.
+                None if is_asleep || !is_before_timeout || !self.may_expect_a_thread(view) => {
                     self.is_first_turn = false;
                     return Next::Finish(if self.has_work_outside() { TurnEnd::Blocked } else { TurnEnd::Idle });
                 }
@@ -219,11 +225,12 @@ impl Schedule {
         }
         match self.chosen {
             Some(choice) if choice.thread == id => Next::Run(choice.endpoint),
-            _ if *self.watcher.get_or_insert(id) != id => Next::Hold,
+            // Become the watcher if there is none. All other threads only wait.
+            _ if *self.watcher.get_or_insert(id) != id => Next::Wait,
             // The watcher does not check yet. The chosen thread of a single-threaded executor returns to the gate by
             // itself, so checks would only cost time.
-            Some(_) if !self.has_seen_blocking && now.duration_since(self.chosen_at) < CHECK_PERIOD / 2 => Next::Hold,
-            _ => Next::Watch(self.changes),
+            Some(_) if !self.has_seen_blocking && now.duration_since(self.chosen_at) < CHECK_PERIOD / 2 => Next::Wait,
+            _ => Next::CheckAsleep(self.changes),
         }
     }
 
@@ -249,6 +256,7 @@ impl Schedule {
         self.is_first_turn || self.reported.iter().any(|slot| view.has_unread(*slot))
     }
 
+    /// Picks a thread among those that `may_run` accepts, in the order that the module's comment gives.
     fn choose(&self, view: &impl View, may_run: impl Fn(&Thread) -> bool) -> Option<Choice> {
         let order = |slot: SlotId| self.endpoints.get(&slot).map(|endpoint| &endpoint.order);
         let threads = || self.threads.iter().filter(|thread| thread.activity != Activity::Busy && may_run(thread));
@@ -262,7 +270,7 @@ impl Schedule {
     }
 
     /// Wakes the chosen thread, unless it is the caller.
-    fn call(&mut self, view: &impl View, now: Instant, choice: Choice, caller: ThreadId) {
+    fn wake_chosen(&mut self, view: &impl View, now: Instant, choice: Choice, caller: ThreadId) {
         self.chosen_at = now;
         if choice.thread != caller {
             self.changes += 1;
@@ -296,7 +304,7 @@ impl Schedule {
         self.hand_over_watch(view, id);
     }
 
-    /// The chosen thread has found nothing to report, and waits on.
+    /// The chosen thread has found nothing to report, and keeps waiting.
     pub(super) fn decline(&mut self, id: ThreadId, endpoint: Option<SlotId>, interest: Awaited) {
         self.declined.extend(endpoint);
         self.thread(id, false).interest = interest;
@@ -311,6 +319,7 @@ impl Schedule {
         self.hand_over_watch(view, id);
     }
 
+    /// If the watcher leaves the gate while checks are needed, wakes another waiting thread to take its place.
     fn hand_over_watch(&mut self, view: &impl View, leaver: ThreadId) {
         if self.watcher.is_none_or(|watcher| watcher == leaver) {
             self.watcher = None;
@@ -329,8 +338,8 @@ impl Schedule {
         }
     }
 
-    /// A thread is about to send a request of this client. A loop around `spin_some` sleeps between its rounds, and
-    /// takes the response itself unless another thread waits for the client.
+    /// A thread is about to send a request of this client, so its next timed sleep may be a wait for the response. The
+    /// exception is a loop around `spin_some` that takes the response itself: it only sleeps between iterations.
     pub(super) fn on_request(&mut self, id: ThreadId, client: SlotId) {
         let has_taker = self.threads.iter().any(|other| other.id != id && other.interest.has(client));
         for thread in self.threads.iter_mut().filter(|thread| thread.id == id) {
@@ -338,7 +347,8 @@ impl Schedule {
         }
     }
 
-    /// Takes the result of the watcher's check, which began at `changes`. True: no thread works any more.
+    /// Processes the watcher's list of sleeping threads, which it began to read at the change count `changes`. Returns
+    /// true if no thread is working any more.
     pub(super) fn accept_sleepers(&mut self, changes: u64, sleepers: &[(ThreadId, Sleep)]) -> bool {
         let sleep_of = |thread: &Thread| sleepers.iter().find(|(id, _)| *id == thread.id).map(|(_, sleep)| *sleep);
         if changes != self.changes {
@@ -350,7 +360,7 @@ impl Schedule {
         let is_done = |thread: &Thread| match thread.activity {
             Activity::Waiting => !self.is_chosen(thread.id),
             Activity::Away if !self.is_chosen(thread.id) => true,
-            // A thread that is not among the sleepers has ended.
+            // A thread that is not among the sleepers has exited.
             Activity::Away | Activity::Busy => sleep_of(thread).is_none_or(|sleep| thread.is_blocked_in(sleep)),
         };
         if !self.threads.iter().all(is_done) {
@@ -370,7 +380,7 @@ impl Schedule {
 
     /// Checks the threads of the process at the end of a turn, for work that the run does not wait for.
     pub(super) fn inspect(&mut self, threads: &[ThreadSnapshot]) {
-        // These turns end only when the whole process sleeps, so they include what one thread hands to another.
+        // Such a turn ends only when the whole process sleeps, so it covers work that is handed to another thread.
         let includes_handed_work = self.has_work_outside();
         let works_on_its_own = |thread: &ThreadSnapshot| {
             let has_run = self.first_switches.get(&thread.id) != Some(&thread.switches);
@@ -385,7 +395,8 @@ impl Schedule {
         }
     }
 
-    /// The run ends. A wall timer may not have fired yet, and its thread may not have had a reason to wait again.
+    /// At the end of the run, reports even a suspected wall timer. The timer may never have fired, so that its thread
+    /// has waited too few times for certainty.
     pub(super) fn inspect_timeouts(&mut self) {
         if self.threads.iter().any(|thread| thread.countdown.is_possible()) {
             self.concerns.insert(Concern::WallTimer);

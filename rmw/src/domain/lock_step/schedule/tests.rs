@@ -119,7 +119,7 @@ impl Scene {
     fn watch(&mut self, id: ThreadId, sleepers: &[(ThreadId, Sleep)]) -> bool {
         self.now += CHECK_PERIOD;
         match self.next(id) {
-            Next::Watch(changes) => self.schedule.accept_sleepers(changes, sleepers),
+            Next::CheckAsleep(changes) => self.schedule.accept_sleepers(changes, sleepers),
             other => panic!("{other:?}"),
         }
     }
@@ -144,10 +144,10 @@ fn a_thread_that_the_player_has_not_woken_yet_is_woken_before_the_first_turn_can
 #[test]
 fn the_clock_comes_first_and_then_the_names_in_whichever_thread() {
     let mut scene = Scene::with(&[&[B, A], &[CLOCK]], &[A, B, CLOCK]);
-    assert_eq!(scene.next(1), Next::Hold);
+    assert_eq!(scene.next(1), Next::Wait);
     assert_eq!(scene.table.wake_ups.get(), 1, "the chosen thread is woken");
     scene.run(2, Some(CLOCK));
-    assert_eq!(scene.next(1), Next::Hold, "one thread works at a time");
+    assert_eq!(scene.next(1), Next::Wait, "one thread works at a time");
     scene.arrive(2, waits_for(&[CLOCK]));
     for index in [A, B] {
         scene.run(1, Some(index));
@@ -196,7 +196,7 @@ fn the_first_turn_waits_for_a_thread_that_has_spun_before_but_not_for_ever() {
     let mut scene = Scene::first_turn(&[A, B]);
     scene.table.unread.borrow_mut().insert(B);
     scene.arrive(1, waits_for(&[B]));
-    assert_eq!(scene.next(1), Next::Hold);
+    assert_eq!(scene.next(1), Next::Wait);
     scene.now += THREAD_TIMEOUT;
     scene.run(1, Some(B));
 }
@@ -221,7 +221,7 @@ fn a_callback_that_waits_for_a_response_gives_up_the_turn_and_goes_on_in_a_later
     scene.next_turn(&[CLIENT]);
     scene.run(2, Some(CLIENT));
     scene.arrive(2, waits_for(&[CLIENT]));
-    assert!(matches!(scene.next(2), Next::Watch(_)), "the callback runs again");
+    assert!(matches!(scene.next(2), Next::CheckAsleep(_)), "the callback runs again");
     scene.arrive(1, waits_for(&[A]));
     assert_eq!(scene.next(1), Next::Finish(TurnEnd::Idle));
     assert_eq!(scene.schedule.concerns, Concerns::default());
@@ -230,7 +230,7 @@ fn a_callback_that_waits_for_a_response_gives_up_the_turn_and_goes_on_in_a_later
 #[test]
 fn a_check_of_the_sleepers_is_void_if_a_thread_has_acted_meanwhile() {
     let mut scene = Scene::with_a_worker();
-    let Next::Watch(changes) = scene.next(1) else { panic!("the worker may still run") };
+    let Next::CheckAsleep(changes) = scene.next(1) else { panic!("the worker may still run") };
     scene.arrive(2, waits_for(&[B]));
     assert!(!scene.schedule.accept_sleepers(changes, &[(7, Sleep::ForThread)]));
 }
