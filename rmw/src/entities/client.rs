@@ -47,10 +47,8 @@ impl Client {
         let info = WriterInfo { slot: registered.slot, channel: registered.channel, qos, readers: Kind::Service };
         let reader = ResponseReader::new(context, registered.slot, registered.channel, gid, unread_per_peer(&qos));
         let inbox = Arc::new(Inbox::new(context.clone(), reader));
-        let (on_new, data_writer) = (
-            CallbackHandle::new(context, registered.slot, CallbackKind::Messages),
-            DataWriter::new(context, info, None),
-        );
+        let on_new = CallbackHandle::new(context, registered.slot, CallbackKind::Messages);
+        let data_writer = DataWriter::new(context, info, None);
         let client = Self { on_new, data_writer, inbox, gid, has_warned: AtomicBool::new(false), _node: node.clone() };
         client.warn_once_of_mismatch();
         Ok(Arc::new(client))
@@ -141,9 +139,9 @@ impl Client {
         registry.graph().for_each_matching(Kind::Service, topic, match_key, &mut |found| {
             let (owner, id) = (found.hot.owner().0, found.hot.ctx_id());
             available = available
-                || found.state == SlotState::Live
+                || (found.state == SlotState::Live
                     && requested_is_met(registry, self.qos(), found.slot, found.hot)
-                    && registry.context_alive(owner, id);
+                    && registry.context_alive(owner, id));
         });
         if !available {
             self.warn_once_of_mismatch();

@@ -1,5 +1,4 @@
-//! Registering a publisher, subscription, service or client in the ROS graph. Each claims a slot in the
-//! registry.
+//! Registering a publisher, subscription, service or client in the ROS graph. Each claims a slot in the registry.
 
 use std::sync::Arc;
 

@@ -101,7 +101,7 @@ impl GuardCondition {
         }
     }
 
-    /// Whether only the user sets the condition, and wakes the threads of this context with it.
+    /// Whether this is a user's condition whose trigger wakes the threads of this context.
     #[inline]
     pub(crate) fn is_user_condition_of(&self, context: &Context) -> bool {
         matches!(&self.kind, GuardKind::User(user) if user.id.load(Ordering::Relaxed) == context.id())

@@ -1,4 +1,4 @@
-//! What ROS names: nodes, publishers, subscriptions, services, clients, guard conditions and their events.
+//! The ROS entities: nodes, publishers, subscriptions, services, clients, guard conditions and their events.
 //!
 //! These types are the public interface of the crate, and pass most work on to `writing` and `reading`. Start with
 //! `publisher` and `subscription`.

@@ -19,7 +19,7 @@ pub struct Node {
     context: Arc<Context>,
     slot: SlotId,
     flags: u64,
-    /// Of a passive node: the topics on which its subscriptions are ordinary ones.
+    /// Set only for a passive node: the topics on which its subscriptions are ordinary ones.
     active_topics: Option<BTreeSet<String>>,
     graph: Arc<GuardCondition>,
 }
@@ -40,7 +40,7 @@ impl Node {
 
     /// Works like [`new`](Self::new), for a node that only watches. Its subscriptions are best effort and
     /// [passive](shoal_registry::Detail::is_passive): no other node counts or matches them, and no bridge carries a
-    /// topic for them. The `active_topics` are exempt. Lock-step runs leave the node's context out.
+    /// topic for them. The `active_topics` are exempt. The node's context takes no part in lock-step runs.
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -151,7 +151,7 @@ impl Drop for Node {
     }
 }
 
-/// A report names the first nodes of its process. Some processes keep creating nodes with new names.
+/// A report lists at most this many nodes, because some processes keep creating nodes with new names.
 const MAX_REPORTED_NODES: usize = 256;
 
 /// What a process needs to report its failure to a domain, even after it has left that domain.

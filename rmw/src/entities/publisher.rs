@@ -41,11 +41,12 @@ impl Publisher {
     /// # Errors
     /// A name is over-long, or the registry is full. Or the topic's journal cannot be written.
     pub fn new(node: &Arc<Node>, topic: &str, ty: TypeInfo, mut qos: Qos) -> Result<Arc<Self>> {
-        let journal = node.context().config().journal(topic).filter(|_| !node.is_remote());
+        let journal = if node.is_remote() { None } else { node.context().config().journal(topic) };
         if journal.is_some() {
             qos.durability = Durability::TransientLocal;
         }
-        // A bridge does not fetch best-effort messages for a reliable subscription.
+        // A lenient best-effort publisher also matches reliable subscriptions. A proxy is never lenient, because a
+        // bridge does not fetch best-effort messages for a reliable subscription.
         qos.is_lenient = qos.reliability == Reliability::BestEffort && !node.is_proxy();
         let registered =
             register(node, EndpointSpec { kind: Kind::Publisher, name: topic, ty: &ty, qos: &qos, flags: 0 })?;
@@ -59,7 +60,8 @@ impl Publisher {
         context.registry().slots().publish(registered.slot);
         data_writer.expect_followers(topic);
         let events = Events::of_publisher(topic, &data_writer);
-        let (loanable, on_events) = (Loanable::of(&ty), EventCallbacks::default());
+        let loanable = Loanable::of(&ty);
+        let on_events = EventCallbacks::default();
         let publisher = Arc::new(Self { on_events, data_writer, gid, events, loanable, _node: node.clone() });
         let for_context: Arc<dyn ContextPublisher> = publisher.clone();
         context.add_publisher(Arc::downgrade(&for_context));
@@ -189,6 +191,7 @@ impl Publisher {
     pub(super) fn send_with(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
         let context = self.data_writer.context();
         context.registry().file_check().check_alert();
+        // When it is dropped, this guard runs the callbacks of readers in the same context.
         let _calls = CallbackGuard(context);
         let has_events = self.events.depend_on_sends();
         let revived = has_events && self.assert_before_send();
@@ -248,7 +251,7 @@ impl Publisher {
         Ok(())
     }
 
-    /// Wakes the threads that watch this publisher's liveliness, where no sample does that.
+    /// Wakes the threads that watch this publisher's liveliness, when it has become alive without sending a sample.
     #[cold]
     fn announce_revival(&self) {
         let registry = self.data_writer.context().registry();

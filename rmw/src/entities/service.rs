@@ -42,7 +42,7 @@ impl Service {
 
     /// Creates a service that also gets the earlier requests that its clients still have, whether or not another
     /// service has taken them. A client has at least its last request, and while no service exists as many as its
-    /// depth. A bridge continues the calls of its predecessor this way.
+    /// depth. A restarted bridge uses this to continue the calls of its predecessor.
     ///
     /// # Errors
     /// As [`new`](Self::new).

@@ -117,7 +117,7 @@ impl Subscription {
         start: Start,
         tap: Option<TapScope>,
     ) -> Result<Arc<Self>> {
-        let bounds = node.context().config().bounds(topic).filter(|_| tap.is_none());
+        let bounds = if tap.is_some() { None } else { node.context().config().bounds(topic) };
         let hides_losses = tap.is_some();
         let tap = tap.unwrap_or_default();
         let ignore_local = options.ignore_local_publications;
@@ -128,11 +128,8 @@ impl Subscription {
             qos.reliability = Reliability::BestEffort;
         }
         let ReservedGid { gid, endpoint } = options.reserved.unwrap_or_else(|| ReservedGid::new(node));
-        let registered = register_as(
-            node,
-            endpoint,
-            EndpointSpec { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags },
-        )?;
+        let spec = EndpointSpec { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags };
+        let registered = register_as(node, endpoint, spec)?;
         let context = node.context();
         let setup = ReaderSetup {
             start,
@@ -169,14 +166,15 @@ impl Subscription {
         Ok(subscription)
     }
 
-    /// Makes the context's callback thread filter each sample when it arrives, or ends that.
+    /// Sets whether the context's callback thread filters each sample when it arrives.
     fn filter_in_background(&self, is_on: bool) -> Result<()> {
         if is_on {
             self.data_reader.warn_of_bounds_with_filter();
         }
+        // The callback thread polls only entities that have a callback, so set one that is never called.
         let never_called: Callback = Arc::new(|_| {});
-        match self.filtering.set(is_on.then_some(never_called), || Arc::new(BackgroundFilter(self.data_reader.clone())))
-        {
+        let callback = is_on.then_some(never_called);
+        match self.filtering.set(callback, || Arc::new(BackgroundFilter(self.data_reader.clone()))) {
             Err(Error::ShutDown | Error::Forked) => Ok(()),
             set => set,
         }
@@ -201,12 +199,11 @@ impl Subscription {
     }
 
     /// Works like [`take`](Self::take), but zero-copy: the function `holder` may keep a sample of at least `min_size`
-    /// bytes in its publisher's memory for any time. That is possible if the sample has the native byte order and is
-    /// stored in a memory block of its own (not inside the ring buffer), and if this context does not hold too many
-    /// samples already.
+    /// bytes in its publisher's memory for any time. That is possible if the sample has the native byte order and its
+    /// own chunk, and if this context does not hold too many samples already.
     ///
     /// # Errors
-    /// The holder's own error: the sample is used up then.
+    /// The holder's own error. The sample is consumed anyway.
     pub fn take_held(&self, min_size: usize, holder: Holder<'_>) -> Result<Option<MessageInfo>> {
         self.registry().keep_payloads();
         Ok(self.data_reader.take_held(Some(min_size), holder)?.map(|taken| self.info(&taken)))
@@ -245,7 +242,7 @@ impl Subscription {
     /// message never changes in that time, whatever happens to its publisher. The user must not write to it.
     ///
     /// # Errors
-    /// The type cannot be loaned; or `copy`'s own error: the sample is used up then.
+    /// The type cannot be loaned; or `copy`'s own error, with which the sample is consumed anyway.
     pub fn take_loan(&self, in_place: bool, copy: Copier<'_>) -> Result<Option<(*const u8, MessageInfo)>> {
         let size = self.loanable.size()?;
         let mut loan = None;
@@ -311,7 +308,7 @@ impl Subscription {
         self.filter_in_background(has_filter)
     }
 
-    /// What has become of the samples that the subscription has passed so far.
+    /// How many samples have been delivered, replaced, lost and so on.
     pub fn fates(&self) -> Fates {
         self.data_reader.fates()
     }

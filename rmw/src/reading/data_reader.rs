@@ -1,12 +1,11 @@
 //! The data reader: the reading half of a subscription, a service or a [`Relay`](crate::tools::Relay).
 //!
-//! Samples are not delivered to a reader. Data writers set
-//! [marks](shoal_shm::unread). The reader then loads their heads from the shared registry, and reads their ring
-//! buffers. History and live samples are stored in the same ring, so the reader gets each sample once.
+//! A reader pulls its samples. A data writer only sets a [mark](shoal_shm::unread); the reader then loads that writer's
+//! head from the registry, and reads its ring. History and live samples share one ring, so each sample comes once.
 //!
-//! A plain take needs four modules: `sources` knows how far each data writer has been read, `take` chooses the next
-//! sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file holds the
-//! lock, `state` has what the lock protects, and `extensions` has the calls of the extensions.
+//! A plain take uses four modules: `sources` tracks how far each data writer has been read, `take` chooses the next
+//! sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file has the
+//! lock and the basic calls, `state` has what the lock protects, and `extensions` has the calls of the extensions.
 
 pub(crate) mod arrivals;
 pub(crate) mod bounds;
@@ -71,9 +70,9 @@ pub(crate) struct DataReader {
 }
 
 impl DataReader {
-    /// Joins the topic. The caller has claimed the registry slot, and makes the slot visible in the graph after this
-    /// call. So each sample either is history that the reader finds now, or is sent by a data writer that knows the
-    /// reader.
+    /// Joins the topic. The caller has claimed the registry slot, and makes it visible in the graph after this call.
+    /// With that order, each sample either is history that the reader finds now, or is sent by a data writer that has
+    /// already found the reader.
     pub(crate) fn join(
         mut setup: ReaderSetup,
         filter: Option<Arc<dyn SampleFilter>>,
@@ -104,8 +103,8 @@ impl DataReader {
         Ok(Self { setup, state: Arc::new(EndpointLock::new(state)) })
     }
 
-    /// Takes the oldest unread sample, if there is one. If the sink fails, the sample is used up all the same. If it
-    /// cannot deserialize the sample, that counts as lost, and the sink gets the next sample.
+    /// Takes the oldest unread sample, if there is one. The sample is consumed even if the sink fails. A sample that
+    /// the sink cannot deserialize counts as lost, and the sink gets the next sample.
     #[inline(always)]
     pub(crate) fn take(&self, sink: Sink<'_>) -> Result<Option<Taken>> {
         self.take_with(&mut |location| match location {
@@ -160,7 +159,7 @@ impl DataReader {
         self.setup.losses.log(self.context().loss_log());
     }
 
-    /// Like [`log_losses`](Self::log_losses), for a call that may hold locks, and that no take may follow.
+    /// Defers the logging of losses. For callers that may hold locks, and cannot rely on a later take to log them.
     fn log_losses_later(&self) {
         self.setup.losses.log_later(self.context().loss_log());
     }
@@ -169,8 +168,8 @@ impl DataReader {
         &self.setup.losses
     }
 
-    /// Whether a take would find a sample now. An executor asks hundreds of readers in each wait, and nearly all are
-    /// idle. So this takes no lock for an idle reader.
+    /// Whether a take would find a sample now. An executor calls this for hundreds of readers in each wait, and nearly
+    /// all are idle, so an idle reader is not locked.
     #[inline]
     pub(crate) fn has_data(&self) -> bool {
         let ReaderSetup { context, slot, departures, shares_work, must_retry, .. } = &*self.setup;
@@ -180,7 +179,7 @@ impl DataReader {
         !unread::is_idle(own.pending(), own.draining(), [shares_work, must_retry]) && self.has_data_slow()
     }
 
-    /// The index of the reader's slot, if a wait has to check the reader only when that slot has a mark.
+    /// The index of the reader's slot, if a wait can skip the reader while that slot has no mark. `None`: always poll.
     pub(crate) fn slot_if_marks_suffice(&self) -> Option<u32> {
         let ReaderSetup { slot, watches_streams, shares_work, must_retry, .. } = &*self.setup;
         let must_poll = [watches_streams, shares_work, must_retry].iter().any(|flag| flag.load(Ordering::Relaxed));
@@ -195,7 +194,7 @@ impl DataReader {
     fn has_data_slow(&self) -> bool {
         let has_data = self.setup.context.lock_to_run(&self.state).is_ok_and(|mut state| state.has_data());
         if !has_data {
-            // No take follows that would log what this check has found lost.
+            // Log the losses that this check has found, because without data no take follows that would log them.
             self.log_losses();
         }
         has_data
@@ -305,7 +304,7 @@ impl DataReader {
         state.set_filter(filter)
     }
 
-    /// Logs once that the bounds on bytes and age end where a filter's queue begins.
+    /// Warns once that the bounds on bytes and age do not apply to samples that have passed the filter.
     pub(crate) fn warn_of_bounds_with_filter(&self) {
         if !self.state.lock().queue.bounds.take_filter_warning() {
             return;
@@ -331,7 +330,7 @@ impl DataReader {
         }
     }
 
-    /// Whether some items were not acknowledged at the last check. A process that claims such an item may be killed.
+    /// Whether some work items were unacknowledged at the last check. If so, waits have to check for killed consumers.
     #[inline]
     pub(crate) fn has_open_work(&self) -> bool {
         self.setup.shares_work.load(Ordering::Relaxed)

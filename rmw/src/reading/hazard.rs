@@ -9,8 +9,7 @@ use shoal_shm::sync::Backoff;
 
 use crate::values::error::{Error, Result};
 
-/// How often a read tries to get a hazard word while other threads use all words. With the pauses between the tries,
-/// that takes a second or more.
+/// How often a read tries to get a hazard word while all are in use. With the pauses, that takes a second or more.
 const HAZARD_TRIES: usize = 20_000;
 
 /// A hazard word of this context, for one read. Loaned messages, which hold a word for long, leave the last few words
@@ -19,7 +18,7 @@ pub(crate) fn hazard(registry: &Registry) -> Result<HazardSlot<'_>> {
     acquire(registry).ok_or_else(all_in_use)
 }
 
-/// Gets its [`hazard`] word when a read needs one. A short sample is copied out of its slot, and needs none.
+/// Acquires its [`hazard`] word only when a read needs one. A short sample is copied out of its slot, and needs none.
 pub(crate) struct LazyHazard<'a> {
     registry: &'a Registry,
     slot: OnceCell<Option<HazardSlot<'a>>>,

@@ -16,18 +16,17 @@ use crate::values::messages::{not_on_loan, Incoming, SharedBytes, CDR_LITTLE_END
 pub type Copier<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<Box<[u64]>>;
 
 /// Receives a message that is taken. If the function gets a [`Held`], it may keep the message by keeping that value.
-/// If the function fails, the sample is used up all the same.
+/// If the function fails, the sample is still consumed.
 pub type Holder<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<Held>) -> Result<()>;
 
 /// A message in its publisher's memory, which stays mapped and unchanged until this value is dropped. It may outlive
 /// the subscription, the shutdown of both contexts, and the publisher's process. It keeps its context in the domain.
 ///
-/// A forked child does not keep the message from changing, so it needs a [snapshot](crate::Snapshot). Dropping the
-/// child's value frees nothing.
+/// In a forked child this value does not protect the message, so the child needs a [snapshot](crate::Snapshot).
+/// Dropping the child's value frees nothing.
 pub struct Held {
     context: Arc<Context>,
-    /// The hazard that keeps the publisher from reusing the memory. `None` only during
-    /// the drop.
+    /// The hazard that keeps the publisher from reusing the memory. `None` only during the drop.
     ticket: Option<HazardTicket>,
     view: Arc<View>,
     /// Where the body is in `view`.
@@ -55,9 +54,9 @@ impl Held {
 impl Drop for Held {
     fn drop(&mut self) {
         let registry = self.context.registry();
-        // A forked child shares the hazard words with its parent, which owns this loan. So the child must not release
-        // the word.
-        if let Some(ticket) = self.ticket.take().filter(|_| !registry.is_forked()) {
+        let Some(ticket) = self.ticket.take() else { return };
+        // A forked child shares the hazard words with its parent, which owns this loan and has to release the word.
+        if !registry.is_forked() {
             registry.hazards().end(ticket);
         }
     }

@@ -1,5 +1,5 @@
-//! The reader of responses: which services a client knows, and how far the client has read the response ring that each
-//! service keeps for it.
+//! How a client reads responses. Each service has a table with one ring for each client, and marks the client after it
+//! has responded. The client keeps a watermark for each service, and reads only the services of marked classes.
 
 use std::sync::Arc;
 
@@ -22,6 +22,9 @@ use crate::reading::hazard::LazyHazard;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};
 use crate::values::messages::{Incoming, Related, ServiceInfo, Sink};
+
+/// The argument of [`Losses::add`] that makes it log the loss.
+const LOGGED: bool = true;
 
 /// A client's reader of responses. The user's threads share it with the thread that calls callbacks.
 pub(crate) struct Inbox {
@@ -90,6 +93,7 @@ pub(crate) struct ResponseReader {
     gid: Gid,
     generation: Option<u64>,
     services: Vec<KnownService>,
+    /// The marked classes that may still have unread responses, one bit each.
     active: u64,
     /// Holds the copy of a short response. The first read allocates it.
     buffer: Option<Box<InlineBuf>>,
@@ -97,7 +101,7 @@ pub(crate) struct ResponseReader {
     last_received: u64,
     /// A callback wants to know how many responses have arrived.
     counting: bool,
-    /// The last count left out some services, because their memory cannot be mapped now.
+    /// The last count skipped some services, because their memory cannot be mapped now.
     refused: bool,
     arrived: Arc<ArrivalTotal>,
     losses: Arc<Losses>,
@@ -165,7 +169,7 @@ impl ResponseReader {
             match self.read(context, index, sequence?, sink)? {
                 Some(Err(Error::Decode(reason))) => {
                     self.losses.set_decode_error(&reason);
-                    self.losses.add(context.registry(), 1, LossCause::Undecodable, true);
+                    self.losses.add(context.registry(), 1, LossCause::Undecodable, LOGGED);
                 }
                 Some(taken) => break taken.map(|meta| Some(self.describe(context, &meta))),
                 None => {}
@@ -185,10 +189,8 @@ impl ResponseReader {
         let registry = context.registry();
         let hot = registry.slot_words().cell(self.own_slot.cell);
         let departures = registry.graph().departures();
-        if std::mem::replace(&mut self.departures, departures) != departures
-            && self.active == 0
-            && !self.services.is_empty()
-        {
+        let has_context_left = std::mem::replace(&mut self.departures, departures) != departures;
+        if has_context_left && self.active == 0 && !self.services.is_empty() {
             // Unmaps the memory of services that have gone.
             self.scan_if_changed(registry);
         }
@@ -218,7 +220,8 @@ impl ResponseReader {
     /// too (see `waiting/notify`).
     fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
         self.poll(context);
-        if !std::mem::replace(&mut self.counting, true) {
+        if !self.counting {
+            self.counting = true;
             self.count(context);
         }
         let unread = (0..self.services.len()).map(|index| {
@@ -227,7 +230,7 @@ impl ResponseReader {
         });
         let available = unread.fold(0, u64::saturating_add);
         if available == 0 {
-            // No take follows that would clear the marks.
+            // Clear the marks here, because no take follows that would do so.
             self.prune(context);
             self.losses.log_later(context.loss_log());
         }
@@ -248,18 +251,18 @@ impl ResponseReader {
         }
     }
 
-    /// Adds when the newest `count` responses of each service were sent, of those that are counted and unread.
+    /// Appends the send times of each service's newest `count` responses, among those counted and still unread.
     fn add_send_times(&mut self, context: &Context, count: u64, times: &mut Vec<u64>) {
         for KnownService { slot, views, hint, watermark, counted, .. } in &mut self.services {
             let unread = counted.saturating_sub(count).max(*watermark) + 1..=*counted;
             let table = context.registry().slot_words().cell(slot.cell).response_table();
             let memory = views.memory(context.peers());
-            if let Some((entry, _)) =
-                (!unread.is_empty()).then(|| find_head(&memory, table, self.gid.0, hint)).flatten()
-            {
-                let metas = unread.rev().map_while(|sequence| ring::read_meta(&memory, entry.ring(), sequence));
-                times.extend(metas.map(|meta| meta.sent_at));
+            if unread.is_empty() {
+                continue;
             }
+            let Some((entry, _)) = find_head(&memory, table, self.gid.0, hint) else { continue };
+            let metas = unread.rev().map_while(|sequence| ring::read_meta(&memory, entry.ring(), sequence));
+            times.extend(metas.map(|meta| meta.sent_at));
         }
     }
 
@@ -269,15 +272,9 @@ impl ResponseReader {
         let (services, mut count) = (&mut self.services, 0);
         registry.graph().for_each_matching(Kind::Service, self.channel.topic, self.channel.match_key, &mut |found| {
             let at = services.iter().position(|service| service.slot.id == found.slot).unwrap_or_else(|| {
+                let slot = KnownSlot::new(found.slot);
                 let (context, views) = (found.hot.owner().0, PeerViews::new(found.hot.ctx_id()));
-                services.push(KnownService {
-                    slot: KnownSlot::new(found.slot),
-                    context,
-                    views,
-                    hint: 0,
-                    watermark: 0,
-                    counted: 0,
-                });
+                services.push(KnownService { slot, context, views, hint: 0, watermark: 0, counted: 0 });
                 services.len() - 1
             });
             services.swap(count, at);
@@ -287,11 +284,11 @@ impl ResponseReader {
         self.count_dropped(registry);
     }
 
-    /// Counts the responses of ended services that were dropped.
+    /// Counts as lost the unread responses of destroyed services whose memory was freed.
     #[cold]
     fn count_dropped(&self, registry: &Registry) {
         let lost = registry.own(self.client).take_dropped(|notice| notice.samples_after(0));
-        self.losses.add(registry, lost, LossCause::Ended, true);
+        self.losses.add(registry, lost, LossCause::Ended, LOGGED);
     }
 
     /// The number of a service's next unread response. An error: this process cannot map the service's table now.
@@ -304,7 +301,7 @@ impl ResponseReader {
         let skipped = head.saturating_sub(self.depth).saturating_sub(service.watermark);
         service.watermark += skipped;
         if skipped > 0 {
-            self.losses.add(context.registry(), skipped, LossCause::Overflow, true);
+            self.losses.add(context.registry(), skipped, LossCause::Overflow, LOGGED);
         }
         Ok((head > service.watermark).then_some(service.watermark + 1))
     }
@@ -355,18 +352,18 @@ impl ResponseReader {
             Err(_) => memory.check_mapped().and(hazard.check_acquired()).map(|()| None)?,
         };
         if read.is_none() && !entry.is_current(hot.response_table()) {
-            // The next round finds the entry in the new table.
+            // The table was replaced. The caller tries again, and finds the entry in the new table.
             return Ok(None);
         }
         service.watermark = sequence;
         if read.is_none() {
             let cause = if is_damaged { LossCause::Damaged } else { LossCause::Shortage };
-            self.losses.add(context.registry(), 1, cause, true);
+            self.losses.add(context.registry(), 1, cause, LOGGED);
         }
         Ok(read)
     }
 
-    /// Records the take of a response, and returns what the user learns of the response.
+    /// Records the take of a response, and returns the response's metadata.
     fn describe(&mut self, context: &Context, meta: &SlotMeta) -> ServiceInfo {
         context.registry().record_taken(&self.own_slot, meta.sent_at);
         self.last_received = self.last_received.max(meta.sent_at);

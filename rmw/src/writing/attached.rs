@@ -1,4 +1,5 @@
-//! A sample with an [attachment](crate::Attachment) on its way into a ring.
+//! A sample with an [attachment](crate::Attachment) on its way into a ring. Its chunk has the message, and then the
+//! attachment. The message is omitted if all current readers need only the attachment.
 
 use std::cell::Cell;
 
@@ -11,10 +12,10 @@ use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
 
 pub(crate) struct Attached<'a> {
     pub(crate) message: &'a dyn Outgoing,
-    /// 0 if the message is left out.
+    /// 0 if the message is omitted.
     pub(crate) message_size: usize,
     pub(crate) attachment: &'a [u8],
-    /// The message is left out, because the readers of this generation do not need it.
+    /// If set, the message is omitted, and the sample is valid only for the readers of this generation of the topic.
     pub(crate) only_for: Option<u64>,
     /// The sample was not sent, because the readers or the publisher's mode have changed.
     pub(crate) is_outdated: Cell<bool>,

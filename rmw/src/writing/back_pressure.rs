@@ -1,8 +1,7 @@
 //! Back-pressure: how a data writer waits for readers that are behind.
 //!
-//! The data writer asks the readers for a wake-up, parks, and checks their
-//! acknowledgements. It also checks periodically for readers that were killed, because those never acknowledge
-//! anything. A sample is in flight until the readers have acknowledged it.
+//! The data writer requests a wake-up from the readers, parks, and checks their acknowledgements. It also checks
+//! periodically for killed readers, which never acknowledge. A sample is *in flight* until it is acknowledged.
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +18,7 @@ use crate::writing::readers::{Readers, WriterInfo};
 /// How long a publish waits for room before it fails (the default of `max_blocking_time` in DDS).
 const MAX_BLOCKING: Duration = Duration::from_millis(100);
 
-/// How many bytes a publisher keeps at most for reliable KEEP_ALL readers that are behind.
+/// How many bytes a publisher keeps at most for lagging reliable KEEP_ALL readers.
 const BYTES_IN_FLIGHT: u64 = 256 << 20;
 
 /// How often a blocked data writer checks for readers that were killed.
@@ -43,8 +42,8 @@ pub(crate) fn in_flight(most: u32, size: usize) -> u32 {
     (BYTES_IN_FLIGHT / (size as u64).max(1)).clamp(1, most.into()) as u32
 }
 
-/// Asks the readers for a wake-up when they have read up to `sequence`. If threads that wait for credit want a wake-up
-/// at an earlier sample (`wake_at`), their request stays.
+/// Requests a wake-up when the readers have read up to `sequence`. All requests share the word `request`, so an earlier
+/// sample that threads waiting for stream credit have requested (`wake_at`) takes precedence.
 pub(crate) fn request_wake_up(wake_at: Option<u64>, request: &AtomicU64, sequence: u64) {
     credit::ask(request, wake_at.map_or(sequence, |wake_at| wake_at.min(sequence)));
 }
@@ -66,6 +65,7 @@ impl BackPressure<'_> {
     /// # Errors
     /// [`Error::Timeout`]: the readers made no room in time. [`Error::ShutDown`]: the context was shut down meanwhile.
     pub(crate) fn wait(&self, readers: &mut Readers, window: u64, queue: Option<&Table>) -> Result<()> {
+        // There is room once all samples up to `enough` are acknowledged.
         let enough = (self.head + 1).saturating_sub(window);
         let has_room = |readers: &mut Readers| match queue {
             Some(queue) => queue.done_up_to(self.acknowledged, enough) >= enough,

@@ -1,10 +1,11 @@
-//! How much shared memory a data writer uses. [`KeptSamples`] decides
-//! which samples it may drop for that.
+//! How much shared memory a data writer uses. [`KeptSamples`] decides which samples it may drop to stay within that.
 //!
 //! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
-//! waits for reliable KEEP_ALL readers at that share. Its history and its [promises](Rank::Promised) may exceed the
-//! share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). The data writer queries
-//! the free space (`statfs`) only when it needs more memory than before, or when memory is short.
+//! waits for reliable KEEP_ALL readers at that share. Its history and the samples that [QoS guarantees](Rank::Promised)
+//! may exceed the share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). Blocks below
+//! [`LARGE`] bytes are *small*: other processes cannot evict them. Up to [`KEEP`] bytes are not worth trimming.
+//!
+//! The data writer queries the free space (`statfs`) only when it needs more memory than before, or memory is short.
 
 use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
@@ -58,8 +59,8 @@ impl Budget {
     }
 }
 
-/// The memory of a data writer, borrowed for one step of a publish. The caller has updated the list of readers after
-/// the last commit, so a reader that is not in the list needs no sample that is in the ring, except history.
+/// The memory of a data writer, borrowed during a publish. The caller has updated the list of readers after the last
+/// commit, so a reader that is not in the list needs no sample that is in the ring, except history.
 pub(crate) struct RingMemory<'a> {
     pub(crate) context: &'a Context,
     pub(crate) info: &'a WriterInfo,
@@ -91,6 +92,7 @@ impl RingMemory<'_> {
         self.reclaim();
         // Cap the size: the ring refuses a body of more than `u32::MAX` bytes anyway.
         let bytes = size.min(u32::MAX as usize) as u64;
+        // Dropping samples is useless for a sample that would not fit even then.
         if bytes <= self.budget.share() || self.would_fit_alone(bytes) {
             self.admit(|_| bytes);
         }
@@ -107,8 +109,8 @@ impl RingMemory<'_> {
         Ok(())
     }
 
-    /// Lets other processes evict the large samples. The readers must have their marks, because an evictor concludes
-    /// from a missing mark that a reader has read everything.
+    /// Lets other processes evict the large samples. Call this only after marking the readers, because an evictor
+    /// concludes from a missing mark that a reader has read everything.
     #[inline(always)]
     pub(crate) fn offer_samples(&mut self) {
         let route = Route { sender: self.info.slot.word(), addressee: 0 };
@@ -116,7 +118,7 @@ impl RingMemory<'_> {
     }
 
     /// For a data writer that waits for its readers: how many samples fit into its share, including the next one, which
-    /// needs `more` bytes. That is at least one. `None`: no sample has to go.
+    /// needs `more` bytes. The result is at least one. `None`: all kept samples fit.
     pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
         let growth = self.writer.growth();
         if self.budget.quota.covers(self.cache.in_use() + more + growth) {
@@ -128,7 +130,7 @@ impl RingMemory<'_> {
         let mut excess = needed.saturating_sub(share).min(self.writer.kept_bytes());
         let mut surplus = 0;
         for chunk in self.writer.chunks() {
-            // One sample less also saves the growth of the ring.
+            // If only the ring's growth does not fit, releasing one sample is enough: it frees a slot.
             if excess == 0 && (surplus > 0 || needed + growth <= share || growth == 0) {
                 break;
             }
@@ -159,16 +161,17 @@ impl RingMemory<'_> {
             .retire_all(self.cache, &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk));
     }
 
-    /// After the sample was sent: gives back the memory that the data writer may not or need not keep.
-    /// `deepest` is the largest history depth among the readers just before the sample was sent.
+    /// Frees the memory that the data writer must not or need not keep after a send. `deepest` is the largest depth
+    /// among the readers just before the send.
     #[inline(never)]
     pub(crate) fn trim(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
         self.samples().warn_of_evicted_history();
         if self.samples().history_can_expire() && self.cache.in_use() > KEEP {
-            // No share limits a history, and its publisher may be idle when the lifespan ends.
+            // Let others free the expired history: no share limits it, and its publisher may be idle by then.
             self.cache.offer_smaller_blocks();
         }
+        // Drop the samples that exceed the share.
         self.admit(|_| 0);
         if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
@@ -181,8 +184,8 @@ impl RingMemory<'_> {
             self.retire_all();
         }
         let (in_use, share) = (self.cache.in_use(), self.budget.share());
-        // A data writer with large samples keeps a block for its next sample, unless it would then have more than twice
-        // its share, or exceeds its share and has no subscription.
+        // Keep a spare block for the next large sample, with an eighth of slack. Do not if the total would exceed twice
+        // the share, or if the data writer is over its share and has no reader.
         let has_room = !is_surplus && in_use + size <= share.saturating_mul(2);
         let for_the_next = if has_room { size + size / 8 } else { 0 };
         let mut spare = share.saturating_sub(in_use).max(for_the_next);
@@ -195,8 +198,8 @@ impl RingMemory<'_> {
         self.report_growth();
     }
 
-    /// For a publisher that is being destroyed, and whose history ends with it. No other process can evict small
-    /// samples, so they are cut down to the share of a queue if memory is tight.
+    /// Called when a publisher is destroyed. If memory is tight, cuts a history of small samples down to the share of
+    /// an ordinary queue, because no other process can evict them.
     pub(crate) fn end_history(&mut self) {
         self.samples().warn_of_evicted_history();
         let is_pinned = self.facts.has_history() && has_small_samples(self.writer);
@@ -212,6 +215,7 @@ impl RingMemory<'_> {
     /// Moves a ring that is larger than the share into a region that fits, as far as the promised samples allow.
     #[cold]
     fn shrink_ring(&mut self, ring: &AtomicU64) {
+        // The slots may use half of the share.
         let slots = self.budget.share() / 2 / (self.writer.inline_capacity() + HEADER) as u64;
         while self.samples().drop_oldest(slots.max(1) as usize) {}
         // Without memory for the smaller region, the next send tries again.
@@ -219,8 +223,7 @@ impl RingMemory<'_> {
         self.offer_samples();
     }
 
-    /// Makes the other publishers compute their shares again, if this data writer has grown and `/dev/shm` is now short
-    /// of space.
+    /// Makes the other publishers recompute their shares, if this data writer has grown and memory is now tight.
     fn report_growth(&mut self) {
         let (registry, owned) = (self.context.registry(), self.cache.bytes());
         if owned <= self.budget.reported + MAX_GRANT_BYTES {
@@ -263,8 +266,8 @@ impl RingMemory<'_> {
         self.limit_history(more(self.writer));
     }
 
-    /// No other process can evict the slots and the small samples of a history. So before these grow by `more` bytes,
-    /// the data writer drops what would exceed their [limit](shares::limit_of_history).
+    /// Drops the oldest history if growing by `more` bytes would exceed its [limit](shares::limit_of_history). That
+    /// limit applies to slots and small samples, which no other process can evict.
     fn limit_history(&mut self, more: u64) {
         let needed = self.cache.in_use() + more;
         let is_pinned = (self.size as u64) < LARGE || self.writer.is_full();
@@ -289,12 +292,15 @@ impl RingMemory<'_> {
         }
     }
 
-    /// Drops the [expendable](Rank::Expendable) samples, as far as they exceed their limit. Returns whether they did.
+    /// Drops the [expendable](Rank::Expendable) samples beyond their limit. Returns whether it was exceeded.
     #[cold]
     fn drop_expendable(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
         let kept = self.writer.kept();
         let Some(queued) = self.readers.non_expendable_depth().filter(|queued| *queued < kept) else { return false };
-        let Some(space) = self.context.registry().dir().space().filter(|_| !self.is_awaited()) else { return false };
+        let Some(space) = self.context.registry().dir().space() else { return false };
+        if self.is_awaited() {
+            return false;
+        }
         let needed = self.cache.in_use() + more(self.writer);
         let mut excess = needed.saturating_sub(shares::limit_of_expendable(space));
         if (self.size as u64) < LARGE && has_small_samples(self.writer) {
@@ -304,7 +310,7 @@ impl RingMemory<'_> {
         if excess == 0 {
             return false;
         }
-        // Otherwise a full ring would ask the file system at each send.
+        // Drop at least a sixteenth of them, or a full ring would query the file system again at each send.
         let fewer = kept - (kept - queued).div_ceil(16);
         while self.writer.kept() > fewer && self.samples().drop_oldest(queued) {}
         while self.cache.in_use() + more(self.writer) > needed - excess
@@ -314,7 +320,7 @@ impl RingMemory<'_> {
         true
     }
 
-    /// Whether somebody waits for each sample.
+    /// Whether someone waits for each sample: the caller of a service, or the player of a lock-step run.
     fn is_awaited(&self) -> bool {
         self.facts.kind == SampleKind::Calls || self.context.registry().turns().is_in_lock_step()
     }
@@ -324,7 +330,7 @@ impl RingMemory<'_> {
         self.cache.bytes() > KEEP && self.budget.quota.is_outdated(self.context)
     }
 
-    /// Asks the file system how much is free, before the data writer takes `more` bytes.
+    /// Recomputes the share from the free space, before the data writer allocates `more` bytes.
     #[cold]
     fn update_share(&mut self, more: u64) {
         let registry = self.context.registry();
@@ -340,6 +346,7 @@ impl RingMemory<'_> {
         if self.budget.quota.was_denied(needed, at_risk) && !self.has_new_shortage() && !grows_in_flight {
             return;
         }
+        // Samples beyond the guaranteed ones are kept only for slow readers.
         let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.samples().guaranteed().max(1);
         if needed > KEEP && (has_backlog || self.writer.in_limbo() > 0) {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
@@ -360,7 +367,7 @@ impl RingMemory<'_> {
         }
         let rank =
             self.readers.rank_of_oldest(registry, bit, self.writer, self.facts, self.budget.quota.file_system_bytes());
-        // A history stays beyond the share anyway, so it takes no more from others than expendable samples do.
+        // History is kept beyond the share anyway, so it gets the lowest rank for taking memory from others.
         let is_history = self.facts.has_history() && kept <= self.facts.history as usize;
         let is_queued = self.is_awaited() || rank >= Some(Rank::Queued);
         Some(if is_queued && !is_history { Rank::Queued } else { Rank::Expendable })
@@ -408,7 +415,7 @@ impl RingMemory<'_> {
         while is_full(&outcome) && self.would_fit_alone(size) && self.samples().drop_oldest(0) {
             outcome = attempt(self.writer, self.cache);
         }
-        // Only this data writer can drop a history of small samples.
+        // As a last resort, drop history: no other process can evict its small samples.
         let newest = self.writer.chunks().last().flatten().map_or(0, |block| block.len);
         while is_full(&outcome) && self.would_fit_alone(size + newest) && self.samples().drop_oldest_of_history() {
             outcome = attempt(self.writer, self.cache);
@@ -463,9 +470,9 @@ fn has_small_samples(writer: &Writer) -> bool {
     writer.kept_bytes() <= writer.kept() as u64 * LARGE
 }
 
-/// How many bytes a ring may use, so that its slots and small samples stay within their
-/// [limit](shares::limit_of_pinned). The ring needs `needed` bytes, of which `more` are for its next sample of `size`
-/// bytes. `u64::MAX` if that is within the limit.
+/// The hard limit in bytes that keeps a ring's slots and small samples within the [limit of pinned
+/// memory](shares::limit_of_pinned). The ring needs `needed` bytes, of which `more` are for its next sample of `size`
+/// bytes. `u64::MAX` if the ring stays within that limit.
 pub(crate) fn ceiling(context: &Context, space: Space, writer: &Writer, size: usize, more: u64, needed: u64) -> u64 {
     if !shares::is_tight(space) || needed <= MIN_QUEUE_BYTES + size as u64 {
         return u64::MAX;

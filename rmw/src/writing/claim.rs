@@ -1,8 +1,8 @@
 //! Claims: what readers ask a data writer to keep beyond their depth.
 //!
 //! A reader's depth says how many of the newest samples it wants. A reader that cannot know yet which samples it will
-//! need has a [`Claim`] too: its filter has not seen them, they have not arrived on its computer, or it has yet to
-//! subscribe. The samples stay in the data writer's own ring, and a reader counts those beyond the budget as lost.
+//! need also has a [`Claim`]: its filter has not seen them, they have not arrived on its computer, or it has yet to
+//! subscribe. Claimed samples stay in the data writer's ring, up to a budget. The reader counts the others as lost.
 
 use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::ring::Writer;
@@ -14,7 +14,7 @@ use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
 #[derive(Clone, Copy)]
 pub(super) struct Claim {
     first: u64,
-    /// So many samples stay whatever their size.
+    /// This many samples stay whatever their size.
     min_samples: u32,
     max_samples: u32,
     max_bytes: MaxBytes,
@@ -23,7 +23,7 @@ pub(super) struct Claim {
 #[derive(Clone, Copy)]
 struct MaxBytes {
     min: u64,
-    /// The limit follows the data writer's share of memory up to these bytes.
+    /// The limit is 1/32 of the data writer's share of memory, clamped between `min` and `max`.
     max: u64,
 }
 
@@ -32,7 +32,8 @@ impl Claim {
     pub(super) const FIRST_SAMPLES: Claim =
         Claim { first: 1, min_samples: 0, max_samples: 4096, max_bytes: MaxBytes { min: 32 << 20, max: 32 << 20 } };
 
-    /// The samples that a reader of this depth has not filtered yet. A stopped process must not cost the whole share.
+    /// The samples that a reader of this depth has not filtered yet. The byte limit keeps a stopped reader from using
+    /// up the publisher's whole share.
     pub(super) fn unfiltered(depth: u32) -> Claim {
         let max_bytes = MaxBytes { min: 8 << 20, max: 256 << 20 };
         Claim { first: 1, min_samples: depth.saturating_add(3), max_samples: KEEP_ALL_DEPTH, max_bytes }
@@ -65,7 +66,7 @@ impl Claim {
     /// How many of the ring's newest samples have to stay, including the next one, which has `size` bytes. `share` is
     /// the data writer's share of memory.
     pub(super) fn samples(&self, ring: &Writer, size: usize, share: u64) -> u32 {
-        // This takes no time for each sample. It is exact for samples of one size.
+        // Using the mean size avoids a loop over the samples, and is exact if they all have the same size.
         let mean_size = (ring.kept_bytes() + size as u64) / (ring.kept() as u64 + 1);
         let mean_size = mean_size.max(size.min(ring.inline_capacity()) as u64);
         self.samples_after(ring.head(), mean_size, share)
@@ -78,10 +79,10 @@ impl Claim {
     }
 }
 
-/// For how many nanoseconds a data writer expects a remote reader back whose process has ended.
+/// How long a data writer waits for a crashed bridge's remote reader to come back, in nanoseconds.
 const SUCCESSOR_TIMEOUT: u64 = 60_000_000_000;
 
-/// By what a data writer recognizes a reader that it expects.
+/// How a data writer recognizes a reader that it expects.
 #[derive(Clone, Copy)]
 pub(super) enum Identity {
     /// Any reader of the context with this id.
@@ -93,12 +94,11 @@ pub(super) enum Identity {
 struct Expected {
     identity: Identity,
     claim: Claim,
-    /// When the data writer gives the reader up, in ns of CLOCK_MONOTONIC.
+    /// When the data writer stops expecting the reader, in ns of CLOCK_MONOTONIC.
     until: u64,
 }
 
-/// The readers that the registry does not show, but that are about to join. A data writer keeps their claims until they
-/// have joined or are overdue.
+/// Readers that are about to join. A data writer keeps their claims until they have joined or are overdue.
 #[derive(Default)]
 pub(super) struct ExpectedReaders(Vec<Expected>);
 
@@ -120,7 +120,7 @@ impl ExpectedReaders {
         self.0.is_empty()
     }
 
-    /// How many [samples](Claim::samples) the followers claim, and how many the remote readers.
+    /// How many [samples](Claim::samples) are claimed: by the followers, and by the remote readers.
     pub(super) fn samples(&self, ring: &Writer, size: usize, share: u64) -> (u32, u32) {
         let mut of_followers = 0;
         let mut of_remote = 0;

@@ -1,5 +1,8 @@
-//! The data writer: the writing half of a publisher or a client. It writes samples into its ring buffer, and notifies
-//! the matched readers. A large sample is stored outside the ring, in a chunk.
+//! The data writer: the writing half of a publisher or a client. It writes samples into its ring, and notifies the
+//! matched readers.
+//!
+//! A send has two phases. The slow `refresh` finds the readers, waits for room, and caches its [`Decisions`] until the
+//! readers change. The fast `run` then serializes, commits and wakes. *Lossless* means reliable and KEEP_ALL.
 
 mod extensions;
 pub(crate) mod flow;
@@ -45,7 +48,6 @@ pub(crate) struct DataWriter {
     state: EndpointLock<WriterState>,
 }
 
-/// What a data writer keeps under its lock.
 struct WriterState {
     decided: Decisions,
     writer: Writer,
@@ -60,10 +62,9 @@ struct WriterState {
     rules: ModeRules,
     /// The newest samples of each key, if the type has keys.
     keys: Option<Box<KeyTable>>,
-    /// What the rule for keeping samples needs to know, except for the backlog. A work queue's count of items is
-    /// outdated.
+    /// The inputs of [`retention`]. `decide` fills in the backlog and a work queue's count of items in a copy.
     facts: WriterFacts,
-    /// The user keeps the history within a quota, so waiting for readers frees the samples beyond it.
+    /// A bridge has [limited the history](DataWriter::limit_history), so waiting for readers can free older samples.
     is_history_limited: bool,
     /// The user has ended the stream, so nothing can be sent any more.
     finished: bool,
@@ -78,7 +79,7 @@ struct WriterState {
 /// What the last [refresh](DataWriter::refresh) has decided, besides what each reader wants.
 #[derive(Default)]
 struct Decisions {
-    /// The generation of the topic's readers for which they hold. `None`: they hold for one sample only.
+    /// The generation of the topic's readers for which the decisions are valid. `None`: they are valid for one sample.
     generation: Option<u64>,
     window: WindowRules,
     /// A stream, a work queue, a journal or keys take part in the commit.
@@ -106,7 +107,6 @@ impl WriterState {
     }
 }
 
-/// The parts of a [`WriterState`] that a send needs in addition to its [`RingMemory`].
 struct SendState<'a> {
     scratch: &'a mut Scratch,
     mode: &'a mut Mode,
@@ -229,7 +229,7 @@ impl DataWriter {
         self.run(state, size, content, state.decided.has_hooks)
     }
 
-    /// Finds the readers, waits until they have room for a sample of `size` bytes, and decides for the next sends.
+    /// Finds the readers, waits until they have room for a sample of `size` bytes, and updates the [`Decisions`].
     #[inline(never)]
     fn refresh(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         if state.finished {
@@ -246,7 +246,7 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Waits until the samples that may not be dropped leave room for one more, in number and in the share of memory.
+    /// Waits until the unacknowledged samples leave room for one more, both in their number and in the share of memory.
     #[inline(never)]
     fn wait_for_lossless(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         state.update_acknowledged();
@@ -256,7 +256,7 @@ impl DataWriter {
         };
         let has_chunk = matches!(content, Content::OnLoan(..));
         let more = if has_chunk || size <= state.writer.inline_capacity() { 0 } else { size as u64 };
-        // Waiting frees nothing of a history.
+        // Waiting frees no memory if the samples stay as history anyway.
         let frees_memory = state.facts.history == 0 || state.is_history_limited;
         let can_wait = frees_memory && (state.mode.queue().is_some() || state.readers.lossless().next().is_some());
         let affordable = if can_wait { self.memory(state, size).affordable_window(more) } else { None };
@@ -304,7 +304,7 @@ impl DataWriter {
         )
     }
 
-    /// Serializes a sample, commits it, and wakes the readers. The decisions of the last refresh hold.
+    /// Serializes a sample, commits it, and wakes the readers. The cached [`Decisions`] must be valid.
     #[inline(always)]
     fn run(&self, state: &mut WriterState, size: usize, content: Content<'_>, has_hooks: bool) -> Result<u64> {
         let (registry, info, hot) = (self.context.registry(), &self.info, self.hot());
@@ -339,8 +339,8 @@ impl DataWriter {
         Ok(sequence)
     }
 
-    /// Brings a message into reserved memory, or ends the loan of the chunk that contains the message. Opens a
-    /// `transfer` if subscriptions read ahead.
+    /// Serializes or copies a message into reserved memory, or ends the loan of the chunk that already contains it.
+    /// Opens a `transfer` if subscriptions read ahead.
     #[inline(always)]
     fn serialize<'a, 'own>(
         &'own self,
@@ -382,7 +382,7 @@ impl DataWriter {
     }
 
     /// Decides which samples stay, before a sample of `size` bytes is sent. If that depends on the sample, or on how
-    /// far a reader has read, the decisions hold for this sample only.
+    /// far a reader has read, the decisions are valid for this sample only.
     fn decide(&self, state: &mut WriterState, size: usize) {
         let mut facts = state.facts;
         let WriterState { decided, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
@@ -400,13 +400,14 @@ impl DataWriter {
             // A service that restarts may ask for the requests that were sent while it was gone.
             facts.backlog = kept(info.qos.history, info.qos.depth).into();
         }
+        // With a journal, readers find older samples on disk, so the ring keeps only a limited number of bytes.
         let limit = |window| if rules.is_on_disk { in_flight(window, size) } else { window };
         readers.count_unfiltered(context, info, writer, size, budget.share());
         readers.decide_wanted(&facts, limit(rules.max_unread));
         let without_readers = retention(&facts, &ReaderFacts::default()).wanted().max(1) as u32;
-        let is_steady = matches!(mode, Mode::Plain) && !info.is_lossless();
+        let is_cacheable = matches!(mode, Mode::Plain) && !info.is_lossless();
         *decided = Decisions {
-            generation: readers.generation_if_steady().filter(|_| is_steady),
+            generation: if is_cacheable { readers.generation_if_steady() } else { None },
             window: WindowRules {
                 min_samples: limit(without_readers),
                 has_history: facts.history > 0 && !rules.is_on_disk,
@@ -440,7 +441,8 @@ impl DataWriter {
     fn end(&self, how: fn(OwnSlot<'_>)) -> Result<()> {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
-        if !std::mem::replace(&mut state.finished, true) {
+        if !state.finished {
+            state.finished = true;
             self.context.record_awaited_endpoint();
             how(registry.own(self.info.slot));
             crash_point!("stream.finished");
@@ -453,9 +455,8 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Lets `count` record messages that were lost on the way to this data writer, and marks the readers so that they
-    /// read the count. If the process dies in between, its reaper may leave them unmarked, and they do not learn of
-    /// these messages.
+    /// Lets `count` record remote messages that never reached this proxy, and marks the readers so that they read the
+    /// count. If the process dies in between, the readers might stay unmarked, and never learn of these losses.
     pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(Record<'_>)) -> Result<()> {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
@@ -466,7 +467,7 @@ impl DataWriter {
         Ok(())
     }
 
-    /// From the next sample on, keeps only so many samples for late joiners.
+    /// From the next sample on, keeps at most this many samples for late joiners.
     pub(crate) fn limit_history(&self, samples: u32) {
         if self.info.qos.durability == Durability::TransientLocal {
             let state = &mut *self.state.lock();
@@ -476,7 +477,7 @@ impl DataWriter {
         }
     }
 
-    /// From the next sample on, keeps so many more samples for each reader that is behind.
+    /// From the next sample on, keeps `count` extra samples for lagging readers, to make up for skipped duplicates.
     pub(crate) fn keep_copies(&self, count: u32) {
         self.state.lock().readers.copies = count;
     }

@@ -1,7 +1,8 @@
 //! Which of its kept samples a data writer may drop when memory is short. A drop is counted and logged here.
 //!
-//! The oldest sample always goes first. Its [`Rank`] decides whether it may: the [budget](super::budget) drops unread
-//! samples at its share, and older history only at a higher limit. Nothing drops a promised sample.
+//! The oldest sample always goes first, if its [`Rank`] allows that. The [budget](super::budget) drops unread samples
+//! when it reaches its share, and history only at a higher limit. A *promised* sample, which QoS guarantees to a
+//! reader, is never dropped.
 
 use shoal_registry::{retention, Qos, Rank, ReaderFacts, Registry, SampleKind, SlotId, WriterFacts};
 use shoal_shm::arena::Cache;
@@ -34,10 +35,8 @@ impl KeptSamples<'_> {
         if self.writer.kept() <= guaranteed.max(newest) {
             return false;
         }
-        if !is_expired
-            && matches!(self.facts.kind, SampleKind::Messages | SampleKind::Calls)
-            && self.readers.any_lossy()
-        {
+        let is_plain = matches!(self.facts.kind, SampleKind::Messages | SampleKind::Calls);
+        if !is_expired && is_plain && self.readers.any_lossy() {
             count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
             if self.readers.non_expendable_depth().is_some_and(|depth| depth < self.writer.kept()) {
                 self.warnings.drops_backlog(self.context, self.info.slot, self.writer.kept(), self.cache.in_use());
@@ -63,7 +62,7 @@ impl KeptSamples<'_> {
             .retire_oldest(self.cache, &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk));
     }
 
-    /// Evictors take the oldest samples of a history first.
+    /// Warns once if another process has evicted history. Checks only the oldest sample, which is evicted first.
     pub(super) fn warn_of_evicted_history(&mut self) {
         if self.warnings.of_history || self.facts.history <= 1 || !self.facts.has_history() {
             return;
@@ -94,7 +93,7 @@ impl KeptSamples<'_> {
         self.history_can_expire() && self.writer.sent_at(sequence).is_some_and(has_ended)
     }
 
-    /// How many of the newest samples stay beyond the share: the history, and the promised ones.
+    /// How many of the newest samples stay even beyond the share: the history, and the promised ones.
     pub(super) fn guaranteed(&mut self) -> usize {
         self.kept_at_least(Rank::History)
     }
@@ -114,8 +113,9 @@ impl KeptSamples<'_> {
 /// Counts the oldest sample of a ring as dropped, unless a process that has evicted the sample has done so.
 pub(crate) fn count_drop_of_oldest(registry: &Registry, sender: SlotId, writer: &Writer, cache: &Cache) {
     let is_evicted = writer.chunks().next().flatten().is_some_and(|block| cache.is_evicted(block));
-    if let Some(record) = registry.graph().record(sender).filter(|_| !is_evicted) {
-        record.dropped();
+    match registry.graph().record(sender) {
+        Some(record) if !is_evicted => record.dropped(),
+        _ => {}
     }
 }
 

@@ -1,11 +1,12 @@
-//! The writing side of a [key table](crate::domain::extensions::keys): the newest samples of each key.
+//! The writing side of a [key table](crate::domain::extensions::keys). The table has an *entry* for each key, with a
+//! small ring that holds copies of the key's newest samples. One special entry holds the count of dropped samples.
 //!
 //! A sample is copied into the table after it is published, so a failure here never undoes a publish. The table stays
 //! within the publisher's [share](shares::share) of shared memory and within [`MAX_KEYS`]. Beyond that the oldest
 //! samples are dropped, and the [`Drops`] show that to readers.
 //!
-//! An entry keeps its ring when it passes to another key. So a publisher in a steady state takes no more shared memory,
-//! and the numbers in an entry's ring never repeat.
+//! An entry keeps its ring when it is reused for another key. That way a publisher in a steady state allocates no more
+//! shared memory, and the numbers in an entry's ring never repeat.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -55,9 +56,8 @@ pub(crate) struct Depths {
     pub(crate) readers: u32,
 }
 
-/// One entry of the table.
 struct Entry {
-    /// `None`: the entry is free, or is that of the drops.
+    /// `None`: the entry is free, or is the special entry for [`Drops`].
     key: Option<Key>,
     ring: Writer,
     /// The sequence numbers of the samples in `ring`, oldest first.
@@ -72,7 +72,6 @@ impl Entry {
     }
 }
 
-/// The key table of one publisher.
 pub(crate) struct KeyTable {
     fields: Arc<KeyFields>,
     table: ResponseTable,
@@ -82,7 +81,7 @@ pub(crate) struct KeyTable {
     /// The entry of each sample in the table, by its sequence number.
     by_sequence: BTreeMap<u64, usize>,
     free: Vec<usize>,
-    /// The entries that have got samples since all readers last had read everything.
+    /// The entries that have received samples since the last time that all readers had read everything.
     unread: Vec<usize>,
     drops: Drops,
     /// The bytes of all rings with their chunks, and of the chunks alone.
@@ -105,7 +104,7 @@ impl KeyTable {
         let mut table = ResponseTable::replaced(memory.cache, memory.location()?, None)?;
         table.next_index();
         table.enter(memory.cache, DROPS_ENTRY, [0; 16]);
-        // The ring of the drops gets its memory now, because drops are recorded when there is none.
+        // Allocate the ring for the count of drops now, because drops happen when no memory is left.
         table.commit(memory.cache, DROPS_ENTRY, |cache, _, descriptor| ring.make_room(cache, descriptor))?;
         Ok(Self {
             fields,
@@ -159,15 +158,17 @@ impl KeyTable {
         let entry = &mut self.entries[index];
         entry.samples.push_back(sequence);
         self.by_sequence.insert(sequence, index);
-        if !std::mem::replace(&mut entry.is_unread, true) {
+        if !entry.is_unread {
+            entry.is_unread = true;
             self.unread.push(index);
         }
     }
 
-    /// Lets other processes evict the newest copy, once no reader needs the table. The readers must have their marks.
+    /// Lets other processes evict the newest copy once no reader needs the table. Call this after marking the readers.
     pub(crate) fn offer_newest(&mut self, cache: &Cache, publisher: SlotId) {
         if let Some((_, &index)) = self.by_sequence.last_key_value() {
             let route = Route { sender: publisher.word(), addressee: publisher.word() };
+            // No chunk is exempt, because the table's copies are never on loan.
             self.entries[index].ring.offer(cache, route, |_| false);
         }
     }
@@ -212,11 +213,11 @@ impl KeyTable {
     }
 
     /// Drops old samples until the next sample of an entry fits into the share. The sample is stored in any case. The
-    /// entry's own samples go first, as far as they exceed the `history`, so that a frequent key spares the rare ones.
+    /// entry's own samples beyond `history` go first, so that a frequent key does not displace the rare ones.
     fn make_room(&mut self, index: usize, history: u32, memory: &mut TableMemory<'_>) {
         let ring = &self.entries[index].ring;
         let chunk = if self.copy.len() > ring.inline_capacity() { self.copy.len() as u64 } else { 0 };
-        // What is kept only for slow readers leaves room for the history of new keys.
+        // Samples beyond the history are only for slow readers. They must leave a 25 % margin for new keys.
         while history > 0 && self.entries[index].samples.len() >= history as usize {
             let more = self.entries[index].ring.growth() + chunk;
             if more == 0 || self.affords(more + self.bytes / 4, memory) {
@@ -237,6 +238,7 @@ impl KeyTable {
         }
     }
 
+    /// Whether the table stays within its share if it grows by `more` bytes.
     fn affords(&mut self, more: u64, memory: &TableMemory<'_>) -> bool {
         let (owned, needed) = (self.bytes, self.bytes + self.table.block().len + more);
         let is_small = (self.copy.len() as u64) < LARGE;
@@ -246,6 +248,7 @@ impl KeyTable {
         } else {
             |space, owned| shares::share(space, owned) / 4 * 3
         };
+        // Once memory is scarce, the table also has to stay within the limit of memory that cannot be evicted.
         let ceiling = &|space| {
             let is_limited = if is_small { shares::is_tight(space) } else { shares::is_short(space) };
             let excess = if is_limited {
@@ -258,11 +261,8 @@ impl KeyTable {
             }
             u64::MAX
         };
-        needed
-            <= self.quota.share_for(
-                memory.context,
-                &Growth { owned, needed, rule, ceiling, at_risk: Some(Rank::Queued), ring_of: None },
-            )
+        let growth = Growth { owned, needed, rule, ceiling, at_risk: Some(Rank::Queued), ring_of: None };
+        needed <= self.quota.share_for(memory.context, &growth)
     }
 
     fn write(&mut self, index: usize, meta: SlotMeta, memory: &mut TableMemory<'_>) -> Result<(), AllocError> {
@@ -279,7 +279,7 @@ impl KeyTable {
         written
     }
 
-    /// Retires all but the `newest` samples of an entry. No reader has a claim to them.
+    /// Retires all but the `newest` samples of an entry. No reader needs them, so they do not count as dropped.
     fn trim(&mut self, index: usize, newest: usize, memory: &mut TableMemory<'_>) {
         while self.entries[index].samples.len() > newest {
             self.retire_oldest(index, memory);

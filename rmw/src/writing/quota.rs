@@ -1,5 +1,8 @@
 //! The quota of a queue in shared memory: its cached [share](shares) of the file system. A queue is a ring, the
-//! responses to one client, or a table of keys.
+//! responses to one client, or a key table.
+//!
+//! To avoid a `statfs` for each sample, a refresh *grants* the queue a little more than it needs, and a *denial* is
+//! remembered for a while. If the share is too small, a refresh first tries to free the memory of other processes.
 
 use shoal_registry::{Rank, SlotId};
 use shoal_shm::segment::Space;
@@ -8,46 +11,43 @@ use crate::domain::context::Context;
 use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
 
-/// A queue that has reached its share asks the file system again after this many nanoseconds, or after a shortage.
+/// A queue that has reached its share refreshes it after this many nanoseconds, or after a shortage.
 const RECHECK_PERIOD_NS: u64 = 100_000_000;
 
-/// A queue that wants a larger share takes only blocks that their owners have not used for this many nanoseconds. So it
-/// leaves a steady publisher its buffers.
+/// To enlarge its share, a queue frees only blocks that were unused for this long, so a steady publisher keeps its own.
 const MIN_UNUSED_NS: u64 = 1_000_000_000;
 
-/// How a queue wants to grow.
+/// A queue's request for more memory.
 pub(crate) struct Growth<'a> {
-    /// The bytes that the queue has.
     pub(crate) owned: u64,
-    /// The bytes that it needs with its next sample.
+    /// The bytes that the queue needs with its next sample. It has `owned` bytes now.
     pub(crate) needed: u64,
     /// Computes the queue's share from the space and from `owned`.
     pub(crate) rule: fn(Space, u64) -> u64,
     /// Computes how many bytes the [limit of pinned memory](shares::limit_of_pinned) allows the queue.
     pub(crate) ceiling: &'a dyn Fn(Space) -> u64,
-    /// The rank of the unread sample that a larger share would save. If there is one, it is worth freeing the memory of
-    /// others.
+    /// The rank of the unread sample that a larger share would save. Only then is the memory of others freed.
     pub(crate) at_risk: Option<Rank>,
     /// The data writer, if the queue is its ring. Only a ring has a [share for promises](Quota::share_for_promises).
     pub(crate) ring_of: Option<SlotId>,
 }
 
-/// How many bytes a queue may use, as of the last time it asked the file system.
+/// How many bytes a queue may use, as of the last [`refresh`](Self::refresh).
 #[derive(Default)]
 pub(crate) struct Quota {
     share: u64,
     /// The share that the queue would have had without the expendable samples of others, when it last lacked memory.
     share_without_expendable: u64,
     ceiling: u64,
-    /// The queue may use this many bytes without asking again. This is at most `share`.
+    /// The queue may use this many bytes without a refresh. This is at most `share`.
     granted: u64,
-    /// When the queue last asked, in ns of CLOCK_MONOTONIC, if it got less than it needed.
+    /// The time of the last refresh in ns of CLOCK_MONOTONIC, if the share was too small.
     denied_at: Option<u64>,
-    /// What was [at risk](Growth::at_risk) then, and so what was freed before the answer.
+    /// What was [at risk](Growth::at_risk) at the last refresh, which limited what that refresh could evict.
     at_risk: Option<Rank>,
     /// How many shortages the domain had reported then.
     shortages: u64,
-    /// The size of the file system. `None`: it has no limit, or the queue has not asked yet.
+    /// The size of the file system. `None`: it has no limit, or there was no refresh yet.
     file_system_bytes: Option<u64>,
 }
 
@@ -64,7 +64,6 @@ impl Quota {
         self.share.max(self.share_without_expendable)
     }
 
-    /// The size of the file system, as far as it is known.
     pub(crate) fn file_system_bytes(&self) -> u64 {
         self.file_system_bytes.unwrap_or(u64::MAX)
     }
@@ -74,31 +73,30 @@ impl Quota {
         self.ceiling
     }
 
-    /// Whether the queue may use so many bytes without asking.
     #[inline]
     pub(crate) fn covers(&self, needed: u64) -> bool {
         needed <= self.granted
     }
 
-    /// Makes a queue that has shrunk ask again before it uses more than so many bytes.
+    /// Lowers the grant of a queue that has shrunk.
     pub(crate) fn limit_grant(&mut self, bytes: u64) {
         self.granted = self.granted.min(bytes);
     }
 
-    /// Whether a shortage was reported since the queue last asked.
+    /// Whether a shortage was reported since the last refresh.
     #[inline]
     pub(crate) fn is_outdated(&self, context: &Context) -> bool {
         context.registry().shortage().count() != self.shortages
     }
 
-    /// Whether the queue has just learned that it may not use so many bytes. A denial does not count if a sample of a
+    /// Whether a recent refresh has shown that `needed` exceeds the share. A denial does not count if a sample of a
     /// higher rank is at risk now, because more memory of others may be freed for that sample.
     pub(crate) fn was_denied(&self, needed: u64, at_risk: Option<Rank>) -> bool {
         let is_recent = |time| mono_ns().saturating_sub(time) < RECHECK_PERIOD_NS;
         needed > self.share && self.at_risk >= at_risk && self.denied_at.is_some_and(is_recent)
     }
 
-    /// The queue's share. Asks the file system first, if the answer may matter.
+    /// The queue's share. Refreshes it first, unless a grant or a recent denial makes that needless.
     pub(crate) fn share_for(&mut self, context: &Context, growth: &Growth<'_>) -> u64 {
         let Growth { needed, at_risk, .. } = *growth;
         if !self.covers(needed) && (!self.was_denied(needed, at_risk) || self.is_outdated(context)) {
@@ -107,7 +105,7 @@ impl Quota {
         self.share
     }
 
-    /// Asks the file system how much is free.
+    /// Recomputes the share. If it is too small and a sample is at risk, frees unused memory, and then evicts samples.
     #[cold]
     pub(crate) fn refresh(&mut self, context: &Context, growth: &Growth<'_>) {
         let Growth { owned, needed, rule, at_risk, ring_of, .. } = *growth;
@@ -124,8 +122,8 @@ impl Quota {
                     let with_more = |space: Space| Space { free: space.free.saturating_add(more), ..space };
                     context.registry().dir().space().is_none_or(|space| needed <= rule(with_more(space), owned))
                 };
-                // Small samples have less than the ordinary share. The history of others is evicted only if the
-                // ordinary share is too small as well.
+                // A queue of small samples has a reduced share. If the ordinary share would suffice, it may evict only
+                // expendable samples, and not the history of others.
                 let has_ordinary_share = space.is_some_and(|space| needed <= shares::share(space, owned));
                 evictable.shorten_queues(needed, if has_ordinary_share { Rank::Expendable } else { rank }, &fits_with);
                 space = self.measure(context, growth);

@@ -1,5 +1,6 @@
-//! The publisher's part of [read-ahead](crate::domain::read_ahead): which subscriptions copy a long array while the
-//! publisher writes it.
+//! The publisher's part of [read-ahead](crate::domain::read_ahead), in which subscriptions copy a long array while the
+//! publisher is still writing it. A subscription *asks* to take part. The publisher *invites* (wakes) idle
+//! subscriptions that have asked, at most one for each context and spare CPU.
 
 use std::ops::Range;
 
@@ -12,7 +13,7 @@ use shoal_shm::wait::usable_cpus;
 use crate::domain::wakeup::adaptive_spin::may_poll;
 use crate::writing::readers::{Readers, WriterInfo};
 
-/// Invites subscriptions when the serializer reaches a long array, and shows them the array's progress.
+/// Invites subscriptions when the serializer reaches a long array, and reports the array's progress to them.
 pub(super) struct Inviter<'a, 'send> {
     pub(super) registry: &'a Registry,
     pub(super) info: &'send WriterInfo,
@@ -32,7 +33,7 @@ impl Progress for Inviter<'_, '_> {
             return false;
         }
         *self.transfer = invitations.transfers(self.info.slot).map(|transfers| transfers.open(self.chunk, array));
-        // A thread that may poll has several CPUs. It needs one, and each context that copies needs another.
+        // `may_poll` implies several CPUs. This thread needs one, and each context that copies needs another.
         let mut free_cpus = usable_cpus() - 1;
         let mut last_context = None;
         for (subscription, cell) in asking {

@@ -1,8 +1,8 @@
 //! The readers that match a data writer: how many samples each reader needs, how far it has read, and how it is woken.
 //!
-//! A data writer need not map a reader's memory to send to it: the shared registry file has the
-//! [marks](shoal_shm::unread), the bits of sleeping threads, and the words that say which memory a reader is reading.
-//! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
+//! A data writer need not map a reader's memory to send to it: the registry has the [marks](shoal_shm::unread), the
+//! sleep flags and the hazards. Only acknowledgements are in the reader's own memory ([`shoal_shm::credit`]). A reader
+//! is *drained* if it has no mark for the data writer's class, and so has read everything.
 
 use shoal_registry::{
     gid, retention, Durability, Found, HotCell, HotQos, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability,
@@ -52,13 +52,13 @@ pub(crate) struct MatchedReader {
     pub(crate) context_id: u64,
     /// The reader has finished joining, so it gets every sample that is sent from now on.
     pub(crate) joined: bool,
-    /// The last sample whose commit did not find the reader.
+    /// The last sample that was committed before the data writer found this reader.
     found_after: u64,
     pub(crate) reliable: bool,
-    /// The depth that the reader shows to its peers.
+    /// The depth that the reader announces in the registry.
     depth: u32,
-    /// With the reader's unread samples as of the last send, if it has a filter, and with the most that any ring keeps
-    /// otherwise.
+    /// The inputs of [`retention`]. With a filter, `unread` is the count at the last send; otherwise it is the most
+    /// that any ring keeps.
     facts: ReaderFacts,
     /// What the reader wants beyond its depth. It begins after the last sample that the reader reports as arrived.
     claim: Option<Claim>,
@@ -81,8 +81,8 @@ pub(crate) struct MatchedReader {
 }
 
 impl MatchedReader {
-    /// Whether the reader's marks show if it has unread samples: the reader has joined, or a commit up to sample `head`
-    /// has marked it. A passive subscription never counts as joined.
+    /// Whether the reader's marks are reliable: it has joined, or a commit up to sample `head` has marked it. A passive
+    /// subscription never counts as joined.
     fn shows_unread(&self, head: u64) -> bool {
         self.joined || self.found_after < head
     }
@@ -93,7 +93,7 @@ impl MatchedReader {
         self.acknowledged(context, info.slot.word())
     }
 
-    /// Like [`done`](Self::done), but also after the samples that the reader's filter has dealt with.
+    /// Like [`done`](Self::done), but includes the samples that the reader's filter has rejected or copied.
     fn released(&mut self, context: &Context, info: &WriterInfo) -> Option<u64> {
         self.acknowledged(context, released_key(info.slot, context.registry().slot_words().cell(self.cell)))
     }
@@ -111,7 +111,7 @@ impl MatchedReader {
         let Some(claim) = self.claim else { return 0 };
         let table = context.registry().slot_words().cell(self.cell).ack_table();
         let arrived = read_by(&self.views.memory(context.peers()), table, arrived_key(info.slot)).unwrap_or(0);
-        // A remote reader may be older than its slot.
+        // A remote subscription may be older than its local relay, so it may need samples from before `start`.
         let start = if self.remote.is_some() { 0 } else { self.start };
         claim.starting_at(arrived.max(start).saturating_add(1)).samples(ring, size, share)
     }
@@ -133,9 +133,9 @@ pub(crate) struct Readers {
     /// its capacity.
     earlier: Vec<MatchedReader>,
     expected: ExpectedReaders,
-    /// The claim of each remote reader. Its budget is fixed at the first one, so that no passing shortage lowers it.
+    /// The claim of each remote reader. It is computed only once, so that a temporary shortage does not lower it.
     in_transit: Option<Claim>,
-    /// How many of the newest samples are copies that some readers skip, and do not count against their depth.
+    /// How many extra samples to keep, because a bridge sends duplicates that do not count against a reader's depth.
     pub(super) copies: u32,
     /// The chunks that the publisher's own user reads after sending them, as pairs of the loan's number and the chunk's
     /// id.
@@ -211,8 +211,8 @@ impl Readers {
                 (self.earlier[at].start, std::mem::take(&mut self.earlier[at].views))
             }
             _ if is_latched => (0, PeerViews::new(context_id)),
-            // The check after the commit of sample `checked_after` did not find the reader. So the reader has seen that
-            // commit, and starts there or later.
+            // The check after the commit of sample `checked_after` did not find the reader. The reader therefore joined
+            // after that commit, and starts there or later.
             _ => (self.checked_after, PeerViews::new(context_id)),
         };
         let reliable = requested.reliability() == Reliability::Reliable;
@@ -221,6 +221,7 @@ impl Readers {
         let own_qos = requested.has_filter().then(|| registry.graph().qos_of(found.slot)).flatten();
         // A service acknowledges nothing, so a client cannot wait for it.
         let lossless = info.is_lossless() && info.readers == Kind::Subscription && facts.is_lossless;
+        // A reader with a filter claims the samples that it has not filtered, and a remote one those in transit.
         let unfiltered = own_qos.map(|qos| if lossless { KEEP_ALL_DEPTH } else { kept(qos.history, qos.depth) });
         let in_transit = is_remote.then(|| *self.in_transit.get_or_insert_with(|| Claim::in_transit(registry.dir())));
         let claim = unfiltered.map(Claim::unfiltered).into_iter().chain(in_transit).reduce(Claim::and);
@@ -246,7 +247,7 @@ impl Readers {
         }
     }
 
-    /// Expects the remote readers back whose process has died, because that is usually restarted.
+    /// Keeps the claims of remote readers whose bridge process has died, because a bridge is usually restarted.
     fn expect_successors(&mut self, registry: &Registry) {
         for before in &self.earlier {
             let Some((flags, claim)) = before.remote.zip(before.claim) else { continue };
@@ -258,8 +259,7 @@ impl Readers {
         self.review_expected();
     }
 
-    /// Keeps the first samples until the followers that run now have subscribed. The data writer is in the graph
-    /// already.
+    /// Keeps the first samples until the running followers have subscribed. Call this after entering the graph.
     pub(crate) fn expect_followers(&mut self, registry: &Registry, info: &WriterInfo, topic: &str) {
         for context in registry.followers().announce(info.slot, topic) {
             self.expected.add(Identity::Follower(context), Claim::FIRST_SAMPLES);
@@ -280,8 +280,8 @@ impl Readers {
         !self.expected.is_empty()
     }
 
-    /// How many samples have to stay whatever the marks say, including the next one of `size` bytes: those that the
-    /// expected and the remote readers claim. Also shows these claims to evictors.
+    /// How many samples the expected and the remote readers claim, including the next one of `size` bytes. They stay
+    /// regardless of the marks. Also sets the flags that tell evictors of these claims.
     pub(crate) fn backlog(
         &mut self,
         context: &Context,
@@ -299,8 +299,8 @@ impl Readers {
         in_transit.max(first_samples)
     }
 
-    /// Whether the samples up to `target` have arrived on the computers of all reliable remote readers. Those also
-    /// report a replaced sample as arrived, but the one at the `head` is never replaced.
+    /// Whether the samples up to `target` have arrived on the computers of all reliable remote readers. Those readers
+    /// report replaced samples as arrived too, so this waits for the `head`, which nothing has replaced.
     pub(crate) fn have_arrived(&mut self, context: &Context, info: &WriterInfo, target: u64, head: u64) -> bool {
         let mut remote = self.list.iter_mut().filter(|reader| reader.joined && reader.remote.is_some());
         remote.all(|reader| {
@@ -355,7 +355,7 @@ impl Readers {
         self.deepest
     }
 
-    /// The largest depth of the readers whose samples are not expendable; at least one. `None`: no reader's are.
+    /// The largest depth (at least 1) among the readers that are not expendable. `None`: no reader is expendable.
     pub(crate) fn non_expendable_depth(&self) -> Option<usize> {
         self.list.iter().find(|reader| reader.facts.rank == Rank::Expendable)?;
         let others = self.list.iter().filter(|reader| reader.facts.rank != Rank::Expendable);
@@ -378,17 +378,15 @@ impl Readers {
         self.list.iter().filter(|reader| reader.lossless)
     }
 
-    /// The generation of the list. `None` while a reader may have chosen its history without showing that yet.
+    /// The generation of the list. `None` while a reader is still joining, and may need history that no mark shows yet.
     pub(crate) fn settled_generation(&self) -> Option<u64> {
         self.generation.filter(|_| self.list.iter().all(|reader| reader.shows_unread(self.checked_after)))
     }
 
-    /// Whether a reader may miss samples.
     pub(crate) fn any_lossy(&self) -> bool {
         self.list.iter().any(|reader| !reader.lossless)
     }
 
-    /// The last result of [`min_acknowledged`](Self::min_acknowledged).
     pub(crate) fn known_acknowledged(&self) -> u64 {
         self.known_acknowledged
     }
@@ -422,7 +420,6 @@ impl Readers {
         self.held_back_by(context, info, head);
     }
 
-    /// Whether a reader wants the publisher to wait for it.
     pub(crate) fn any_waited_for(&self) -> bool {
         self.list.iter().any(|reader| reader.waited_for)
     }
@@ -457,7 +454,7 @@ impl Readers {
         }
     }
 
-    /// The generation of the list, if only a change of the list changes what the readers want.
+    /// The generation of the list, if what the readers want cannot change until the list does.
     pub(crate) fn generation_if_steady(&self) -> Option<u64> {
         let varies = |reader: &MatchedReader| reader.waited_for || reader.claim.is_some();
         self.generation.filter(|_| !self.expects_more() && !self.list.iter().any(varies))
@@ -507,9 +504,8 @@ impl Readers {
         kept.rank_of(newer)
     }
 
-    /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others
-    /// want every sample, and find them in the ring. They count only until they have caught up once, because the ring
-    /// lacks the history of rare keys.
+    /// Like [`deepest_unread`](Self::deepest_unread), for the readers that need the key table. A reader that wants
+    /// every sample reads the ring instead. It needs the table (for rare keys) only until it first catches up.
     pub(crate) fn deepest_unread_by_key(&mut self, registry: &Registry, bit: u64) -> u32 {
         let mut deepest = 0;
         for reader in &mut self.list {

@@ -1,5 +1,5 @@
-//! Responses: the service has a table in its memory, with one small ring for each client. So a response wakes only the
-//! client that asked, and can overwrite only that client's earlier responses.
+//! Responses: the service has a table in its memory, with one small ring for each client. That way a response wakes
+//! only the client that called, and can overwrite only that client's earlier responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +32,7 @@ pub(crate) struct Responses {
     service: SlotId,
     clients: BTreeMap<ClientKey, ClientRing>,
     table: Option<ResponseTable>,
+    /// The unused indices of `table`.
     free: Vec<usize>,
     scratch: Scratch,
     cache: Cache,
@@ -47,6 +48,7 @@ type ClientKey = u128;
 
 struct ClientRing {
     client: SlotId,
+    /// The ring's index in the table, and its writer. `None` until the first response.
     ring: Option<(usize, Writer)>,
     quota: Quota,
 }
@@ -72,19 +74,16 @@ impl Responses {
             return;
         }
         let registry = context.registry();
-        let gone: Vec<_> = self
-            .clients
-            .iter()
-            .filter(|(_, ring)| registry.graph().slot_state(ring.client).is_none())
-            .map(|(client, _)| *client)
-            .collect();
+        let is_gone = |ring: &ClientRing| registry.graph().slot_state(ring.client).is_none();
+        let gone: Vec<_> = self.clients.iter().filter(|(_, ring)| is_gone(ring)).map(|(client, _)| *client).collect();
         for client in gone {
             self.forget(client);
         }
         // The rings in `closing` are no longer in the table, so `close` gets a dummy instead of the table's word that
         // locates the ring.
-        let (descriptor, hold) = (AtomicU64::new(0), &mut |chunk| registry.hazard_scan().hazard_held_by_any(chunk));
-        self.closing.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
+        let descriptor = AtomicU64::new(0);
+        let is_held = &mut |chunk| registry.hazard_scan().hazard_held_by_any(chunk);
+        self.closing.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, is_held));
         self.clients.insert(client, ClientRing { client: slot, ring: None, quota: Quota::default() });
     }
 
@@ -130,18 +129,20 @@ impl Responses {
         adaptive_spin::record_copy(size);
         unread::mark_after_commit(cell.pending(), class_bit(self.service));
         if let Some(ClientRing { ring: Some((_, writer)), .. }) = self.clients.get_mut(&client) {
+            // Let other processes evict large responses. No chunk is exempt, because a service keeps no loans.
             writer.offer(&self.cache, Route { sender: self.service.word(), addressee: slot.word() }, |_| false);
         }
         let waker = registry.waker();
         waker.wake_mask(cell.owner().0, doorbells_to_ring(registry, waker, slot, cell));
+        // Only a cache above `KEEP` bytes is worth the search for unused blocks.
         if self.cache.bytes() > KEEP {
             self.cache.tidy(mono_ns());
         }
         Ok(())
     }
 
-    /// Frees the large responses that their clients have read, and those of clients that have gone. So the next
-    /// response gets the same memory, whichever client it is for.
+    /// Frees the large responses that their clients have read, and those of clients that have gone. The next response
+    /// can then reuse that memory, whichever client it is for.
     fn free_read(&mut self, registry: &Registry) {
         let bit = class_bit(self.service);
         self.with_large.retain(|client| {
@@ -164,11 +165,13 @@ impl Responses {
         let cell = hot_cell(registry, slot)?;
         let (Some(table), Some(known)) = (&self.table, self.clients.get_mut(&client)) else { return Ok(()) };
         let Some((index, writer)) = known.ring.as_mut() else { return Ok(()) };
-        let drained = is_drained(cell, class_bit(self.service));
-        writer.set_window(if drained { 1 } else { SERVICE_DEPTH });
+        // If the client has read everything, keep only the new response. Otherwise queue responses up to the depth, and
+        // drop the oldest ones that exceed the client's share of memory.
+        let has_read_all = is_drained(cell, class_bit(self.service));
+        writer.set_window(if has_read_all { 1 } else { SERVICE_DEPTH });
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);
-        if !drained && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
+        if !has_read_all && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
             let share = share_of(context, &mut known.quota, writer, sample.size);
             while needed_for(writer, sample.size) > share && writer.kept() > 1 {
                 count_drop_of_oldest(registry, self.service, writer, &self.cache);
@@ -241,11 +244,12 @@ fn needed_for(writer: &Writer, size: usize) -> u64 {
     writer.kept_bytes() + writer.region_bytes() + writer.growth() + size as u64
 }
 
-/// How many bytes the unread responses to one client may take.
+/// How many bytes the unread responses to one client may use: the share by `rule`, capped by `ceiling`.
 fn share_of(context: &Context, quota: &mut Quota, writer: &Writer, size: usize) -> u64 {
     let owned = writer.kept_bytes() + writer.region_bytes();
     let needed = needed_for(writer, size);
     let ceiling = &|space| ceiling(context, space, writer, size, needed - owned, needed);
-    let rule = share_rule(writer, size, true);
+    let is_awaited = true; // A caller waits for each response.
+    let rule = share_rule(writer, size, is_awaited);
     quota.share_for(context, &Growth { owned, needed, rule, ceiling, at_risk: Some(Rank::Queued), ring_of: None })
 }

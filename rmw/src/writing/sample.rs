@@ -21,7 +21,6 @@ const DEFAULT_STRIDE: usize = 256;
 /// The longest body that fits into a slot, in bytes.
 const INLINE_MAX: usize = MAX_STRIDE - HEADER;
 
-/// One message on its way into a ring.
 pub(crate) struct Sample<'a> {
     pub(crate) message: &'a dyn Outgoing,
     pub(crate) size: usize,
@@ -133,12 +132,12 @@ enum Stamped<'a> {
 /// nothing has no buffer.
 pub(crate) type Scratch = Vec<u8>;
 
-/// Makes room for the next messages of about `size` bytes, if they are short enough for any slot. Copying such a
-/// message from the buffer costs less than measuring it first.
+/// Grows the buffer for the next messages of about `size` bytes, unless they exceed [`INLINE_MAX`]. Serializing such a
+/// message into the buffer and copying it costs less than measuring it first.
 #[inline]
 pub(crate) fn grow_for(scratch: &mut Scratch, size: usize, slot_size: usize) {
     if size > slot_size {
-        // A shorter message may follow in a real-time loop, which must not allocate.
+        // Reserve the maximum now, so that a shorter message in a real-time loop does not allocate later.
         scratch.reserve_exact(INLINE_MAX - scratch.len());
     }
     scratch_of_size(scratch, if size > slot_size && size <= INLINE_MAX { INLINE_MAX } else { slot_size });

@@ -1,4 +1,5 @@
-//! The memory policy of one send: which samples stay in the ring, and when the others are retired.
+//! The memory policy of one send: which samples stay in the ring, and when the others are retired. A send computes its
+//! [`Window`], and calls `open`, `before_commit` and `close` in that order.
 
 use shoal_registry::Registry;
 use shoal_shm::arena::AllocError;
@@ -39,8 +40,8 @@ enum Retire {
     /// The new sample is a loan and has its own chunk. The readers are woken first, and then the old chunk is freed.
     AfterWakeUp,
     /// The old sample is history, and a reader that joins during the send may start at it. Only the check for readers
-    /// after the commit is sure to find that reader. So the sample stays if a reader is still joining, or if the
-    /// readers no longer have this [generation](Readers::settled_generation) then.
+    /// after the commit is sure to find that reader. The sample is therefore retired after that check, and only if no
+    /// reader is joining and the readers still have this [generation](Readers::settled_generation).
     UnlessJoined(Option<u64>),
 }
 
@@ -93,7 +94,7 @@ impl Window {
         }
     }
 
-    /// After the readers were woken: offers the new sample to evictors, and gives back what may not stay.
+    /// After the readers were woken: offers the new sample to evictors, and frees what exceeds the window or the share.
     #[inline(always)]
     pub(super) fn close(self, mut memory: RingMemory<'_>, descriptor: &AtomicU64) {
         memory.offer_samples();

@@ -14,7 +14,10 @@ pub fn has_sent(registry: &Registry, publisher: &Detail) -> bool {
 pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
     let registry = context.registry();
     let is_counted = registry.graph().capabilities_of(writer.ctx, writer.ctx_id).has(Capability::MemoryShortage);
-    registry.graph().record(writer.slot).filter(|_| is_counted).map_or(0, |record| record.drops())
+    match registry.graph().record(writer.slot) {
+        Some(record) if is_counted => record.drops(),
+        _ => 0,
+    }
 }
 
 /// How many messages a subscription has lost although its QoS would have kept them. It counts them when it takes.
@@ -22,7 +25,8 @@ pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
 pub fn lost_by(context: &Context, subscription: &Detail) -> Option<u64> {
     let registry = context.registry();
     let is_counted = registry.graph().capabilities_of(subscription.ctx, subscription.ctx_id).has(Capability::Losses);
-    registry.graph().record(subscription.slot).filter(|_| is_counted).map(|record| record.losses())
+    let record = registry.graph().record(subscription.slot)?;
+    is_counted.then(|| record.losses())
 }
 
 /// How far a subscription has read.

@@ -1,9 +1,8 @@
 //! Finds the nodes whose processes have failed.
 //!
 //! A process that calls `exit` reports its status itself: see [`Context::record_successful_exit`] and
-//! [`FailureReport`](shoal_rmw::FailureReport).
-//! A signal or `_exit` leaves no time for that. Such a process counts as failed if it had no shutdown, unless the
-//! kernel reports how it has ended.
+//! [`FailureReport`](shoal_rmw::FailureReport). A signal or `_exit` leaves no time for that. Such a process counts as
+//! failed if its context was not shut down, unless the kernel reports its exit status.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::os::unix::process::ExitStatusExt;
@@ -14,10 +13,10 @@ use std::time::Instant;
 use shoal_registry::{Detail, EntityState, Process, Registry, SlotId};
 use shoal_rmw::{graph, Context, Result};
 
-/// Each process about which the kernel is asked costs a file descriptor.
+/// How many processes are watched for their exit status. Each costs a file descriptor.
 const MAX_PROCESSES: usize = 256;
 
-/// A peer may write any count of deaths into shared memory.
+/// Caps the new deaths of one check, because a broken peer may write any count into shared memory.
 const MAX_NEW_DEATHS: u64 = 1 << 16;
 
 /// Collects the deaths of the local nodes that are not hidden.
@@ -25,16 +24,16 @@ const MAX_NEW_DEATHS: u64 = 1 << 16;
 pub struct Deaths {
     /// The contexts in the graph, by their IDs.
     known: BTreeMap<u64, Member>,
-    /// The contexts that have left the graph in order. Their processes may still crash.
+    /// The contexts that have left the graph with a clean shutdown. Their processes may still crash.
     departed: Vec<Member>,
     /// The dead nodes that were found, until their slots are reused.
     found: HashSet<SlotId>,
     /// The domain's count of dead nodes at the last check.
     counted: Option<u64>,
     deaths: Vec<Death>,
-    /// For each dead node that was counted but not found, when that was.
+    /// The times at which deaths were counted whose nodes have not been identified.
     unnamed: Vec<Instant>,
-    /// The first node about whose process the kernel could not be asked.
+    /// The first node whose process could not be watched.
     unwatched: Option<String>,
 }
 
@@ -76,7 +75,7 @@ impl Deaths {
     /// The context was shut down or belongs to a parent process.
     pub fn check_graph(&mut self, context: &Context) -> Result<()> {
         if self.counted.is_none() {
-            // Earlier deaths, such as that of the caller's predecessor, must be in the first count.
+            // Reap earlier deaths, such as that of the caller's predecessor, so that they do not count as new.
             Self::sweep(context)?;
         }
         let entries = graph::entries(context)?;
@@ -89,7 +88,7 @@ impl Deaths {
         }
         dead.retain(|(slot, _)| self.found.insert(*slot));
         self.found.retain(|slot| registry.endings().entity_state(*slot) != EntityState::Left);
-        // A reaper counts a node before it marks the node's slot. So a name may come with a later check.
+        // A reaper counts a node before it marks the node's slot, so only a later check might find its name.
         let count = registry.graph().deaths();
         let Some(before) = self.counted.replace(count) else { return Ok(()) };
         let new = count.wrapping_sub(before).min(MAX_NEW_DEATHS);
@@ -143,8 +142,8 @@ impl Deaths {
         dead
     }
 
-    /// Opens the processes of new members. Members have priority over departed contexts, because a process may leave
-    /// many times.
+    /// Starts to watch the processes of new members. At the limit, the oldest departed contexts are forgotten first,
+    /// because one process may join and leave many times.
     fn open_processes(&mut self, registry: &Registry) {
         let mut count = self.known.values().filter(|member| member.process.is_some()).count();
         for member in self.known.values_mut().filter(|member| member.process.is_none()) {
@@ -180,7 +179,7 @@ impl Deaths {
         Process::kernel_reports_status() == Some(false)
     }
 
-    /// The first node whose end only its shutdown and its exit handler report, because the kernel cannot be asked.
+    /// The first node whose exit status the kernel cannot report. Only its shutdown and exit handler show how it ends.
     pub fn first_unwatched(&self) -> Option<&str> {
         self.unwatched.as_deref()
     }

@@ -15,12 +15,12 @@ const BRIDGE_NODE: &str = "_shoal_bridge";
 /// a [`Tap`](crate::Tap), also if the publisher ends before that.
 pub struct FirstMessages {
     node: Arc<Node>,
-    /// The slot at which new publishers announce themselves.
+    /// The registry slot that new publishers mark. While it has a mark, a destroyed publisher keeps its messages.
     newcomers: SlotId,
     /// The slots that announce which topics are wanted.
     requests: Vec<SlotId>,
     since: u64,
-    /// How many calls of [`publishers`](Self::publishers) have found that publishers were dropped.
+    /// How many calls of [`publishers`](Self::publishers) have found that messages were freed before anyone read them.
     misses: AtomicU64,
 }
 
@@ -88,6 +88,7 @@ impl FirstMessages {
         let registry = context.registry();
         registry.sweep();
         if let Some(own) = registry.graph().hot(self.newcomers.index) {
+            // Move the marks to `draining`, where they stay until `release`.
             unread::take_pending(own.pending(), own.draining());
         }
         let dropped = registry.own(self.newcomers).take_dropped(|notice| notice.samples_after(0));
@@ -104,8 +105,8 @@ impl FirstMessages {
         Ok(found.collect())
     }
 
-    /// Lets the ended publishers of the last call of [`publishers`](Self::publishers) go, once their subscriptions have
-    /// read them.
+    /// Lets the destroyed publishers from the last call of [`publishers`](Self::publishers) be freed, once their
+    /// subscriptions have read them.
     pub fn release(&self) {
         let context = self.node.context();
         if !context.is_usable() {

@@ -10,7 +10,7 @@
 //! | claim work items for a consumer on another computer | [`RelayedQueue`] |
 //! | find the installed files and the hash of a type | [`installed`] |
 //! | parse durations and sizes as users write them | [`parse_seconds`], [`parse_size`] |
-//! | end on the usual signals, but survive under `nohup` | [`ending_signals`] |
+//! | exit on the usual signals, but survive under `nohup` | [`ending_signals`] |
 #![forbid(unsafe_code)]
 
 pub mod counts;

@@ -158,15 +158,15 @@ impl Peek {
         })
     }
 
-    /// The responses of `service` to `client`.
+    /// The responses of `service` to `client`, which has already taken `taken` of them.
     pub fn responses(&self, domain: &Observer, service: &Detail, client: &Detail, taken: u64) -> Responses {
         let Some(hot) = cell_of(domain, service) else { return Responses::default() };
         self.peers.read(service.ctx_id, |memory| {
             let Some((entry, count)) = find_head(memory, hot.response_table(), client.gid.0, &mut 0) else {
                 return Responses::default();
             };
-            let newest = ring::preview(memory, entry.ring(), count).filter(|_| count > 0);
-            let next = ring::preview(memory, entry.ring(), taken + 1).filter(|_| taken < count);
+            let newest = if count > 0 { ring::preview(memory, entry.ring(), count) } else { None };
+            let next = if taken < count { ring::preview(memory, entry.ring(), taken + 1) } else { None };
             Responses {
                 count,
                 newest: newest.map(|it| it.meta.sent_at),
@@ -176,7 +176,7 @@ impl Peek {
         })
     }
 
-    /// The first `limit` bytes of those of the samples `sequences` that the data writer still has, the newest first.
+    /// The first `limit` bytes of each sample in `sequences` that the data writer still has, the newest first.
     pub fn bodies(
         &self,
         domain: &Observer,

@@ -64,7 +64,7 @@ impl RelayedQueue {
 
     /// Acknowledges an item, unless another consumer has claimed it since.
     pub fn acknowledge(&mut self, item: u64) {
-        let Some(claim) = self.claims.remove(&item).filter(|_| self.context.is_usable()) else { return };
+        let Some(claim) = self.remove_claim(item) else { return };
         let registry = self.context.registry();
         let (Some(cell), Some(publisher)) = (self.table.cell(item), registry.graph().hot(self.slot.index)) else {
             return;
@@ -80,10 +80,16 @@ impl RelayedQueue {
 
     /// Gives an item back, so that any consumer can claim it.
     pub fn give_back(&mut self, item: u64) {
-        let Some(claim) = self.claims.remove(&item).filter(|_| self.context.is_usable()) else { return };
+        let Some(claim) = self.remove_claim(item) else { return };
         if self.table.cell(item).is_some_and(|cell| cell.give_back(claim)) {
             self.context.registry().consumers().mark_readers(self.slot);
         }
+    }
+
+    /// Forgets the claim of an item. `None`: there is none, or the context can no longer use the queue.
+    fn remove_claim(&mut self, item: u64) -> Option<Claim> {
+        let claim = self.claims.remove(&item)?;
+        self.context.is_usable().then_some(claim)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The signals that end a long-running tool.
+//! The signals on which a long-running tool exits.
 
 use libc::{c_int, SIGHUP, SIGINT, SIGTERM};
 use shoal_rmw::procfs;

@@ -24,7 +24,7 @@ pub struct TapOptions {
     pub since: Option<u64>,
     /// How many unread messages are kept.
     pub depth: u32,
-    /// The most that the tap requests of a bridge.
+    /// The strongest reliability that the tap requests from a bridge.
     pub reliability: Reliability,
 }
 
@@ -57,7 +57,8 @@ impl Tap {
         let is_requested = |publisher: &&FoundPublisher| publisher.is_bridged && !self.node.is_passive_for(&self.topic);
         let bridged = publishers.iter().filter(is_requested).map(|it| it.detail.qos);
         let mut requests: Vec<Qos> = bridged.map(|offer| self.request(offer.reliability, offer.durability)).collect();
-        // The strongest come first, so that a publisher is read by the subscription for which its bridge sends.
+        // Subscribe with the strongest QoS first, so that each publisher is read by the subscription that matches what
+        // its bridge fetches.
         requests.sort_by_key(|qos| std::cmp::Reverse((qos.durability, qos.reliability)));
         for request in requests {
             if self.subscriptions.iter().all(|known| *known.qos() != request) {
@@ -115,7 +116,7 @@ impl Tap {
         self.subscriptions.iter().try_for_each(|subscription| subscription.bounds().set(bounds))
     }
 
-    /// How many messages the tap has not got: those that were overwritten, dropped for lack of memory, or expired.
+    /// How many messages the tap has missed: those that were overwritten, dropped for lack of memory, or expired.
     pub fn lost(&self) -> u64 {
         self.subscriptions.iter().map(|subscription| subscription.skipped()).sum()
     }

@@ -103,7 +103,7 @@ impl OfferedDeadline {
 }
 
 /// The deadline that a subscription requests. It counts from the last sample of any matched publisher, and starts with
-/// the first one. As on Fast DDS, it goes on when the publishers are gone: a watchdog has to notice that too.
+/// the first one. As on Fast DDS, it keeps running when the publishers are gone: a watchdog has to notice that too.
 pub(super) struct RequestedDeadline(Option<Mutex<ReceivedPeriods>>);
 
 struct ReceivedPeriods {
@@ -140,7 +140,7 @@ impl ReceivedPeriods {
             return;
         }
         for &time in &arrivals.times {
-            // A broken publisher may claim any time, even one in the future.
+            // Times are capped at `now`, because a broken publisher may report a time in the future.
             if time > arrivals.complete_after {
                 self.periods.sample(time.min(now));
             } else {

@@ -4,8 +4,8 @@
 //! is alive, by a call or by publishing a sample. It then counts as alive until its lease ends. Before its first
 //! assertion it is neither alive nor not alive.
 //!
-//! A publisher on another computer is alive only as long as its bridge, the process that represents it here, gets news
-//! of it. So the bridge asserts the liveliness of every publisher with a lease, also of an AUTOMATIC one.
+//! A remote publisher is alive only while the bridge that represents it keeps hearing from it. The bridge therefore
+//! asserts the liveliness of every publisher with a lease, even of an AUTOMATIC one.
 
 use shoal_registry::{HotCell, Liveliness, Qos};
 use shoal_shm::sync::Mutex;
@@ -16,9 +16,10 @@ use crate::values::clock::mono_ns;
 /// The lease of a publisher that must assert its liveliness itself. The lease is in ns, and `u64::MAX` if it never
 /// ends. `None`: the publisher is alive as long as its process is.
 fn manual_lease(qos: &Qos, is_remote: bool) -> Option<u64> {
-    let lease = u64::try_from(qos.lease).ok().filter(|_| qos.lease != Qos::INFINITE);
+    let lease = if qos.lease == Qos::INFINITE { None } else { u64::try_from(qos.lease).ok() };
     match qos.liveliness {
-        Liveliness::Automatic => lease.filter(|_| is_remote),
+        Liveliness::Automatic if is_remote => lease,
+        Liveliness::Automatic => None,
         Liveliness::ManualByNode | Liveliness::ManualByTopic => Some(lease.unwrap_or(u64::MAX)),
     }
 }
@@ -41,10 +42,8 @@ struct Asserted {
 
 impl Assertions {
     pub(super) fn new(qos: &Qos, is_remote: bool) -> Self {
-        Self(
-            manual_lease(qos, is_remote)
-                .map(|lease| Mutex::new(Asserted { lease, last: 0, lapsed: false, lost: Count::default() })),
-        )
+        let asserted = |lease| Mutex::new(Asserted { lease, last: 0, lapsed: false, lost: Count::default() });
+        Self(manual_lease(qos, is_remote).map(asserted))
     }
 
     /// Whether the publisher needs assertions to be alive: its liveliness is manual, or it is remote and has a lease.
@@ -118,6 +117,7 @@ pub(super) struct PeerLiveliness {
 pub(super) struct LivelinessCounts {
     alive: u64,
     not_alive: u64,
+    /// `alive` and `not_alive` at the last take.
     taken: (u64, u64),
     changes: Count,
 }

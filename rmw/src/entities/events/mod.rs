@@ -2,7 +2,7 @@
 //!
 //! No thread runs in the background. Events are computed when a thread asks for them. Ringing a doorbell wakes the
 //! waiting threads.
-//! - Events about peers are computed from the registry, when the topic's generation has moved. An endpoint sets a flag
+//! - Events about peers are computed from the registry, when the topic's generation changes. An endpoint sets a flag
 //!   for such events in its hot cell, and peers that come or go then ring its doorbell.
 //! - Events about time are computed from the clock. A waiting thread sleeps no longer than until the next moment at
 //!   which one of them could happen.
@@ -32,8 +32,7 @@ use status::{Count, EventKind, Status};
 
 pub(crate) use peers::PeersSeen;
 
-/// One kind of event of one endpoint. All values for the same endpoint and kind share one status, so taking one resets
-/// the others.
+/// One kind of event of one endpoint. All values for the same endpoint and kind share one status, which a take resets.
 #[derive(Clone, Copy)]
 pub struct Event<'a> {
     context: &'a Arc<Context>,
@@ -42,7 +41,6 @@ pub struct Event<'a> {
     kind: EventKind,
 }
 
-/// The events of one endpoint.
 pub(crate) struct Events {
     endpoint: Endpoint,
     peers: PeerEvents,
@@ -209,14 +207,15 @@ impl<'a> Event<'a> {
         }
     }
 
-    /// The peers, if the event is not ready and only a change of them can make it ready. Time, messages or the death of
-    /// a peer cause the other events.
+    /// The current generation of the peers, if the event is not ready and only a change of peers can make it ready.
+    /// Time, messages or the death of a peer cause the other kinds of events.
     pub(crate) fn idle_until(&self) -> Option<PeersSeen> {
         if !matches!(self.kind, EventKind::IncompatibleQos | EventKind::IncompatibleType) {
             return None;
         }
         // The generation is read first, so that a change during the check is seen later.
-        Some(self.events.endpoint.peers_seen()).filter(|_| !self.is_ready())
+        let peers = self.events.endpoint.peers_seen();
+        (!self.is_ready()).then_some(peers)
     }
 
     /// The kind of the event.
@@ -224,8 +223,7 @@ impl<'a> Event<'a> {
         self.kind
     }
 
-    /// Whether the event ends a wait: it [is ready](Self::is_ready), and its callback, if there is one, was called for
-    /// it.
+    /// Whether the event ends a wait: it [is ready](Self::is_ready), and any callback has been called for it.
     pub(crate) fn ends_a_wait(&self) -> bool {
         self.is_ready() && !self.callbacks.has_pending_call(self.kind, || self.happened())
     }
@@ -239,10 +237,8 @@ impl<'a> Event<'a> {
         if endpoint.registry.is_forked() {
             return Err(Error::Forked);
         }
-        Ok(self
-            .events
-            .with_count(self.kind, Count::take)
-            .map_or_else(|| peers.take(endpoint, self.kind), Status::Counted))
+        let counted = self.events.with_count(self.kind, Count::take);
+        Ok(counted.map_or_else(|| peers.take(endpoint, self.kind), Status::Counted))
     }
 
     /// If samples may change the event, lets each sample that is sent to the endpoint ring this doorbell.
@@ -289,7 +285,7 @@ impl<'a> Event<'a> {
 struct Counted {
     events: Arc<Events>,
     kind: EventKind,
-    /// At which generation of the peers the event had never happened.
+    /// The last generation of the peers at which the event had never happened. Until that changes, no count is needed.
     idle_stamp: IdleStamp,
 }
 

@@ -1,5 +1,6 @@
 //! Events about peers: which peers match and which do not. Peers are the subscriptions of a publisher's topic, or the
-//! publishers of a subscription's topic. Each peer is counted once, when it is first seen in the graph.
+//! publishers of a subscription's topic. Each peer is counted once, when it is first seen in the graph. The cached
+//! number of matched peers ([`MatchCount`]) is here too, because each scan for events has to invalidate it.
 
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ impl Endpoint {
         }
     }
 
-    /// A counter that moves whenever a peer of the endpoint appears, changes or leaves.
+    /// A counter that is incremented whenever a peer of the endpoint appears, changes or leaves.
     pub(super) fn peers_generation(&self) -> u64 {
         peers_generation(&self.registry, self.kind, self.channel.topic)
     }
@@ -84,11 +85,13 @@ struct KnownPeers {
     peers: Vec<Peer>,
     /// The list of peers before the last scan. It is kept for its capacity, so that a scan allocates nothing.
     earlier: Vec<Peer>,
+    /// How many peers ever matched. `current` is how many match now, and `current_taken` that number at the last take.
     ever: Count,
     current: u64,
     current_taken: u64,
     /// Counts the matched peers that came and those that went.
     changes: Count,
+    /// Counts the peers with incompatible QoS (`policy` is the last reason). `types` counts those with another type.
     qos: Count,
     policy: Option<PolicyKind>,
     types: Count,
@@ -195,13 +198,14 @@ impl PeerEvents {
         let state = &mut *self.state.lock();
         let known = std::mem::replace(&mut state.peers, std::mem::take(&mut state.earlier));
         state.peers.clear();
+        // The match key 0 finds the endpoints of all types.
         endpoint.registry.graph().for_each_matching(endpoint.peers_kind(), endpoint.channel.topic, 0, &mut |found| {
             if found.state != SlotState::Live {
                 return;
             }
             match find(&known, found.slot) {
                 Some(peer) => state.peers.push(peer),
-                // A peer that cannot be read is just leaving. That moves the generation, so another scan follows.
+                // A peer that cannot be read is just leaving. That changes the generation, so another scan follows.
                 None => self.add_peer(state, endpoint, &found).unwrap_or_default(),
             }
         });
@@ -235,13 +239,9 @@ impl PeerEvents {
             Kind::Publisher => qos_compatible(&endpoint.qos, &peer),
             _ => qos_compatible(&peer, &endpoint.qos),
         };
-        // A bridge of an older release asserts nothing for its proxies, so they count as local publishers.
-        let is_remote = found.hot.qos().is_remote()
-            && endpoint
-                .registry
-                .graph()
-                .capabilities_of(found.hot.owner().0, context_id)
-                .has(Capability::ProxyLiveliness);
+        // A bridge of an older release asserts no liveliness for its proxies, so they count as local publishers.
+        let capabilities = || endpoint.registry.graph().capabilities_of(found.hot.owner().0, context_id);
+        let is_remote = found.hot.qos().is_remote() && capabilities().has(Capability::ProxyLiveliness);
         let (relation, life) = match compatibility {
             Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, is_remote)),
             Err(policy) => (state.mismatched(policy), None),
@@ -321,8 +321,8 @@ fn find(peers: &[Peer], slot: SlotId) -> Option<Peer> {
     peers.get(at).copied().filter(|peer| peer.slot == slot)
 }
 
-/// A killed peer changes no generation. So a count is valid only within one period of this many nanoseconds (0.54 s).
-/// A sensor at 10 Hz then asks the kernel about its peers for one message in five.
+/// A killed peer changes no generation, so a cached count also expires after this many nanoseconds (0.54 s). A sensor
+/// at 10 Hz then checks with the kernel whether its peers are alive for one message in five.
 const CACHE_PERIOD_NS: u64 = 1 << 29;
 
 const COUNT_BITS: u32 = 17;

@@ -1,5 +1,5 @@
-//! Samples with [attachments](crate::Attachment), and the notes in which endpoints agree on them. The
-//! plugin sends the descriptors of buffers on devices in this way.
+//! Samples with [attachments](crate::Attachment), and the notes in which endpoints negotiate them. The plugin sends the
+//! descriptors of device buffers this way.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -30,8 +30,8 @@ impl Publisher {
         self.data_writer().audience()
     }
 
-    /// Works like [`publish`](Self::publish), if the audience allows attachments. With the generation of an audience in
-    /// `only_for`, the message is left out. `Ok(None)`: the audience has changed, and nothing was sent.
+    /// Works like [`publish`](Self::publish), if the audience allows attachments. If `only_for` has the generation of
+    /// an audience, only the attachment is sent. `Ok(None)`: that audience has changed, and nothing was sent.
     ///
     /// # Errors
     /// As [`publish`](Self::publish).
@@ -106,7 +106,7 @@ pub fn read_endpoint_note(dir: &DomainDir, endpoint: Gid) -> Option<Vec<u8>> {
     read_note(dir, context, &name)
 }
 
-/// The context of an endpoint, and the name of the endpoint's note.
+/// The context ID (the GID's first 8 bytes) and the name of the endpoint's note, which has its number (the next 4).
 fn location_of_note(Gid(gid): Gid) -> (u64, String) {
     let gid = u128::from_le_bytes(gid);
     (gid as u64, format!("attach{}", (gid >> 64) as u32))

@@ -1,5 +1,4 @@
-//! What a bridge needs to represent subscriptions and publishers of
-//! other computers.
+//! What a bridge needs to represent remote subscriptions ([`Relay`]) and remote publishers ([`AsProxy`]).
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -49,7 +48,7 @@ impl Relay {
         let registered =
             register(node, EndpointSpec { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
         let setup = ReaderSetup {
-            // The user of a relay decides how far it goes back.
+            // The bridge decides itself how much history it reads.
             has_key_history: false,
             // A bridge reads through one relay for all remote subscriptions, and each of them applies its own lifespan.
             applies_lifespan: false,
@@ -183,8 +182,8 @@ impl AsProxy<'_> {
         self.0.data_writer().count_lost_on_the_way(|record| record.count_lost_on_the_way(count))
     }
 
-    /// Works like [`count_lost`](Self::count_lost) for history, which only transient-local subscriptions get. With
-    /// `counted_ago`, the subscriptions that existed so long ago know of these messages already.
+    /// Works like [`count_lost`](Self::count_lost) for history, which only transient-local subscriptions get.
+    /// Subscriptions that existed `counted_ago` have already counted these messages.
     ///
     /// # Errors
     /// The context was shut down.
@@ -203,14 +202,14 @@ impl AsProxy<'_> {
         }
     }
 
-    /// From the next message on, keeps only so many messages for late joiners. They count the rest of the history that
-    /// the QoS profile promises as lost.
+    /// From the next message on, keeps at most this many messages for late joiners. They count the rest of the history
+    /// that the QoS profile promises as lost.
     pub fn limit_history(&self, messages: u32) {
         self.0.data_writer().limit_history(messages);
     }
 
-    /// From the next message on, keeps so many more messages for each subscription that is behind. They stand for the
-    /// messages that some subscriptions skip, because they have them already or do not want a history.
+    /// From the next message on, keeps `count` extra messages for each lagging subscription. That makes up for messages
+    /// that some subscriptions skip, because they have them already or do not want history.
     pub fn keep_copies(&self, count: u32) {
         self.0.data_writer().keep_copies(count);
     }
@@ -237,8 +236,7 @@ impl AsProxy<'_> {
         self.0.data_writer().behind()
     }
 
-    /// Whether an item of the publisher's work queue (a sample that only one consumer gets) is acknowledged by its
-    /// consumer.
+    /// Whether a consumer has acknowledged this item of the publisher's work queue.
     pub fn is_acknowledged(&self, item: u64) -> bool {
         self.0.data_writer().is_acknowledged(item)
     }

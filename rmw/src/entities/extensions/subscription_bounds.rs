@@ -39,8 +39,8 @@ impl SubscriptionBounds<'_> {
         self.0.data_reader().lag()
     }
 
-    /// The publisher's sequence number when the subscription joined. Samples up to there come from history, as far as
-    /// both QoS profiles keep history. All later samples come live, none missing and none twice. The number is 0 for a
+    /// The publisher's sequence number when the subscription joined. Samples up to it come from history, as far as both
+    /// QoS profiles keep history. All later samples come live, none missing and none twice. The number is 0 for a
     /// publisher that was created after the subscription.
     ///
     /// # Errors

@@ -55,7 +55,7 @@ impl Subscription {
         Ok(taken.map(|taken| (self.info(&taken), reader.origin(&taken))))
     }
 
-    /// How many messages the subscription has not got, whether or not QoS allows that.
+    /// How many messages were replaced, lost or expired before the subscription took them.
     pub fn skipped(&self) -> u64 {
         self.data_reader().skipped()
     }

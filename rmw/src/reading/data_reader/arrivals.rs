@@ -1,9 +1,8 @@
-//! The samples that have arrived, whether or not they were taken. The user's callback needs their number, and the
-//! deadline QoS needs their times.
+//! Tracks the samples that have arrived, whether or not they were taken: their number for the user's callback
+//! ([`count`]), and their send times for the deadline QoS ([`Arrivals`]).
 //!
-//! Nothing is counted until a callback asks for the first time. From then on, each check for new samples also counts
-//! them, before it clears their marks (see `waiting/notify`). A filter and a work queue do their own counting, and add
-//! to the same total.
+//! Counting starts when a callback first requests a count. From then on, each check for new samples also counts them,
+//! before it clears their marks (see `waiting/notify`). Filters and work queues add their own counts to the same total.
 
 use std::collections::VecDeque;
 
@@ -23,8 +22,8 @@ pub(super) struct ArrivalCounter {
     pub(super) is_incomplete: bool,
 }
 
-/// Counts the samples that have arrived since the last count. A take reads only active classes, so a new sample of
-/// another class counts only when its mark arrives. Otherwise an events executor would spend its take in vain.
+/// Counts the samples that have arrived since the last count. A take reads only the active classes (those whose marks
+/// the reader has seen), so other samples are not counted yet. Otherwise an events executor's take would find nothing.
 #[inline(never)]
 pub(super) fn count(sources: &mut Sources) {
     for index in 0..sources.len() {
@@ -53,7 +52,7 @@ pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
     })
 }
 
-/// Adds when the newest `count` samples of each source were sent, of those that are counted and unread.
+/// Appends the send times of each source's newest `count` samples, among those that are counted and still unread.
 pub(super) fn add_send_times(sources: &Sources, samples: &mut Samples, count: u64, times: &mut Vec<u64>) {
     for source in sources.iter().filter(|source| source.is_reading()) {
         let first = source.watermark().max(source.counted().saturating_sub(count)) + 1;
@@ -63,10 +62,10 @@ pub(super) fn add_send_times(sources: &Sources, samples: &mut Samples, count: u6
     }
 }
 
-/// One read gets the times of at most this many of a data writer's newest samples.
+/// [`Arrivals::read`] collects the send times of at most this many of a data writer's newest samples.
 const MAX_TIMES: u64 = 64;
 
-/// When the newest samples were sent that have passed a filter since the last read.
+/// The send times of the newest samples that have passed a filter since the last [`Arrivals::read`].
 #[derive(Default)]
 pub(super) struct AcceptedTimes {
     times: VecDeque<u64>,
@@ -86,7 +85,7 @@ impl AcceptedTimes {
     }
 }
 
-/// The samples that have arrived between two reads. Each read reuses the lists, and so allocates nothing.
+/// The send times of the samples that arrived between two calls of [`read`](Self::read), which reuses the lists.
 #[derive(Default)]
 pub(crate) struct Arrivals {
     /// When the samples were sent, in ns of CLOCK_MONOTONIC, sorted. An earlier time is replaced by the time at which
@@ -111,7 +110,7 @@ impl Arrivals {
         self.is_open = false;
     }
 
-    /// With a filter, only the `accepted` samples count as arrived.
+    /// Collects the send times since the previous call. With a filter, only the `accepted` samples count as arrived.
     pub(super) fn read(&mut self, sources: &Sources, samples: &mut Samples, accepted: Option<&mut AcceptedTimes>) {
         self.is_open = true;
         std::mem::swap(&mut self.heads, &mut self.earlier);
@@ -132,8 +131,9 @@ impl Arrivals {
                     continue;
                 };
                 let time = meta.sent_at.max(sources.setup.joined_at);
-                if std::mem::take(&mut follows_gap) {
+                if follows_gap {
                     self.complete_after = self.complete_after.max(time);
+                    follows_gap = false;
                 }
                 self.times.push(time);
             }

@@ -6,10 +6,10 @@
 //! that was shed reads nothing more of that publisher, and the publisher keeps nothing for it, until the reader joins
 //! the publisher again.
 //!
-//! Only a program that uses the extensions can do that, and it may first use them after it was shed. So with bounds
-//! from the configuration file, shedding is *deferred*: the reader records the event, counts the samples beyond the
-//! bounds as lost, and goes on. It stops reading that publisher when its user shows that it [knows of
-//! shedding](leave_rejoining_to_user).
+//! Only a program that uses the extension API can rejoin, and its first such call may come after the reader was shed.
+//! With bounds from the configuration file, shedding is therefore *deferred* ([`Overflow::Lose`]): the reader records
+//! the event, counts the samples beyond the bounds as lost, and keeps reading. It disconnects only once the program
+//! [calls that API](leave_rejoining_to_user).
 
 use std::collections::HashMap;
 
@@ -45,7 +45,7 @@ pub(super) struct BoundsCheck {
     /// consumer is ever too far behind.
     pub(super) is_suspended: bool,
     has_warned_of_filter: bool,
-    /// For each source a pair `(after, head)`: the samples above `after` and up to `head` fit into the bound on bytes.
+    /// Caches a pair `(after, head)` for each source: the samples in `after + 1..=head` are within the bound on bytes.
     fitting: HashMap<SourceId, (u64, u64)>,
 }
 
@@ -54,10 +54,12 @@ impl BoundsCheck {
         self.limits.is_some()
     }
 
-    /// Whether the user of a filter has yet to learn that some limits do not apply to its queue.
+    /// Returns true once if there is a bound on bytes or age. The caller warns that a filter's queue is exempt from it.
     pub(super) fn take_filter_warning(&mut self) -> bool {
         let is_affected = self.limits.is_some_and(|limits| limits.bytes.is_some() || limits.age.is_some());
-        is_affected && !std::mem::replace(&mut self.has_warned_of_filter, true)
+        let is_due = is_affected && !self.has_warned_of_filter;
+        self.has_warned_of_filter |= is_due;
+        is_due
     }
 
     /// Replaces the limits. `if_shed` applies to limits that shed. The caller then calls
@@ -82,7 +84,7 @@ impl BoundsCheck {
         sources.window.size = window;
     }
 
-    /// Skips samples of a source that is too far ahead, or sheds the reader. [Copies](super::relayed) do not count.
+    /// Enforces the bounds for one source. Duplicates that a bridge has sent ([`Copies`]) do not count against them.
     #[inline]
     pub(super) fn enforce(
         &mut self,
@@ -126,7 +128,7 @@ impl BoundsCheck {
         let by_count = by_count.filter(|last| last.saturating_sub(skipped_copies) > read);
         let by_size = || self.last_too_large(sources, samples, source, (read, head), limits.bytes?, copies);
         by_count.or_else(by_size).or_else(|| {
-            // A reader that goes on by itself keeps what a new reader would get, such as an old map.
+            // While shedding is deferred, the age limit spares the history that a new reader would get, such as a map.
             let is_kept =
                 sources.window.overflow == Overflow::Lose && source.watermark() >= start_of_history(sources, source);
             let age = limits.age.filter(|_| head != source.watermark() && !is_kept)?;
@@ -168,7 +170,7 @@ impl BoundsCheck {
     }
 }
 
-/// Whether the bound on messages has left a sample behind that is still in a filter's queue. A journal has it anyway.
+/// Whether a sample in a filter's queue now exceeds the bound on messages. Samples in a journal never do.
 pub(super) fn has_left_window(sources: &Sources, source: &Source, sequence: u64) -> bool {
     let is_behind =
         |head: u64| head.saturating_sub(sources.window.size.saturating_add(source.skipped_copies)) >= sequence;
@@ -181,8 +183,8 @@ pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
     }
 }
 
-/// Defers the shedding of a reader that goes on by itself. Call this before the reader moves past the gap. Returns
-/// false for other readers, and after the first gap in this source.
+/// Records a deferred shedding. Call this before the reader moves past the gap. Returns false if the reader does not
+/// defer shedding, or has already deferred it for this source.
 pub(super) fn defer_shedding(sources: &mut Sources, streams: &mut Streams, index: usize) -> bool {
     if sources.window.overflow != Overflow::Lose || sources[index].has_deferred_shedding {
         return false;
@@ -204,7 +206,7 @@ fn lose(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
         sources.setup.losses.expect_unwanted();
     }
     defer_shedding(sources, streams, index);
-    // A filter may have queued these samples already. It drops them when they are next.
+    // The watermark may be past `last`, if a filter has queued these samples. The filter drops them before their take.
     let last = last.max(sources[index].watermark());
     sources.advance_live(index, last, Fate::Lost(LossCause::Bounds));
 }

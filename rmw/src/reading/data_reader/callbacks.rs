@@ -1,4 +1,5 @@
-//! What the callback thread does with a reader: it counts arrivals, and runs the content filter.
+//! What the callback thread does with a reader: it counts new samples for the user's callback, and runs the content
+//! filter. [`Countable`] documents the methods.
 
 use std::sync::{Arc, Weak};
 
@@ -11,7 +12,7 @@ use crate::domain::callbacks::interface::{
 use crate::domain::endpoint_lock::EndpointLock;
 
 impl DataReader {
-    /// When a count may find new samples without a wake-up, in ns of CLOCK_MONOTONIC.
+    /// When the callback thread has to count again even without a wake-up, in ns of CLOCK_MONOTONIC.
     fn next_count(&self) -> Option<u64> {
         let recount = self.state.lock_to_run().queue.counter.is_incomplete.then(mapping_retry_time);
         let lease_end = self.of_work(|_, work| work.next_lease_end_for_callback);
@@ -36,7 +37,8 @@ impl Countable for DataReader {
         let state = &mut *self.state.try_lock_to_run(COUNT_LOCK_TIMEOUT)?;
         let count = state.count_arrivals(self.context());
         let shares_work = matches!(state.take_mode, TakeMode::Work(_));
-        Some((count, state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some()))
+        let needs_polling = state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some();
+        Some((count, needs_polling))
     }
 
     fn total_if_idle(&self) -> Option<u64> {
@@ -53,6 +55,7 @@ impl Countable for DataReader {
     }
 
     fn clear_stale_marks(&self) {
+        // This check clears the marks of all classes without unread samples.
         self.has_data();
     }
 
@@ -67,7 +70,7 @@ pub(crate) struct BackgroundFilter(pub(crate) DataReader);
 
 impl Countable for BackgroundFilter {
     fn count_arrivals(&self) -> ArrivalCount {
-        // In a lock-step run, unread samples decide whose turn it is.
+        // Do not filter during a lock-step run: its player gives turns only to contexts that have unread samples.
         let context = self.0.context();
         if context.is_usable() && !context.registry().turns().is_in_lock_step() {
             self.0.state.lock().run_filter();
@@ -77,6 +80,7 @@ impl Countable for BackgroundFilter {
     }
 
     fn next_due_time(&self) -> Option<u64> {
-        self.0.next_count().filter(|_| self.0.context().check().is_ok())
+        let due = self.0.next_count()?;
+        self.0.context().check().is_ok().then_some(due)
     }
 }

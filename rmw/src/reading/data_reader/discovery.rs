@@ -14,7 +14,7 @@ use super::streams::Streams;
 use crate::domain::matching::{are_both_remote, kept, offer_is_enough, FLAG_FORWARDED};
 use crate::values::options::Start;
 
-/// With this many sources, a scan of all classes costs more than a scan of at most [`FEW_CLASSES`].
+/// A reader with at least this many sources may scan only the marked classes, if those are at most [`FEW_CLASSES`].
 const MANY_SOURCES: usize = 64;
 const FEW_CLASSES: u32 = 16;
 
@@ -31,7 +31,7 @@ pub(super) struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    /// The first scan. It decides how many earlier samples (history) the reader gets of each data writer.
+    /// The first scan. It decides how many earlier samples (history) the reader gets from each data writer.
     pub(super) fn join(self) {
         let Sources { setup, generation, .. } = &*self.sources;
         let registry = &self.sources.registry;
@@ -43,7 +43,7 @@ impl Scan<'_> {
         self.full(Some(history));
     }
 
-    /// Scans all classes. A data writer that is found now came after the reader, so the reader gets all its samples.
+    /// Scans all classes. A data writer that is new now was created after the reader, which gets all its samples.
     pub(super) fn all(self) {
         self.full(None);
     }
@@ -61,7 +61,11 @@ impl Scan<'_> {
         let is_large = self.sources.len() >= MANY_SOURCES && classes.count_ones() <= FEW_CLASSES;
         let needs_all = self.sources.has_acks() || self.sources.setup.watches_streams();
         let is_due = || self.last_full.is_none_or(|at| at.elapsed() >= FULL_SCAN_PERIOD);
-        if !is_large || needs_all || is_due() || self.classes(classes, None) {
+        if !is_large || needs_all || is_due() {
+            return self.all();
+        }
+        let needs_acks = self.classes(classes, None);
+        if needs_acks {
             self.all();
         }
     }
@@ -81,7 +85,7 @@ impl Scan<'_> {
         self.sources.rebuild_acks_if_stale();
     }
 
-    /// Updates the sources of some classes. Returns whether one of them asks for acknowledgements.
+    /// Updates the sources of some classes. Returns whether one of their data writers requests acknowledgements.
     #[cold]
     fn classes(&mut self, classes: u64, history: Option<u64>) -> bool {
         let Scan { sources, samples, streams, .. } = self;
@@ -111,15 +115,18 @@ impl Scan<'_> {
 /// The source for a data writer that a scan has found. `history` is `Some` while the reader joins, and limits how many
 /// earlier samples the reader gets.
 fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> Source {
+    // `is_new`: the reader belongs to a tap, and the data writer was created after the tap began.
     let (registry, offered, context_id) = (setup.context.registry(), found.hot.qos(), found.hot.ctx_id());
     let is_new = setup.tap.since.is_some_and(|since| registry.graph().creation_time(found.slot.index) >= since);
     let (start, bound) = history.map_or((0, 0), |history| {
-        // The reader's claim of its slot has moved the topic's generation. So each sample after `head`, the newest one
-        // now, is sent by a data writer that knows the reader.
+        // Claiming the reader's slot has incremented the topic's generation. Before a data writer announces a sample
+        // after `head`, it therefore scans again and finds this reader.
         let head = ring::head_after_registering(found.hot.head());
+        // A tap reads a publisher that was created after it from the first sample on.
         let start = if is_new { 0 } else { setup.start_at(found.hot.qos(), head, history) };
         (start, head)
     });
+    // With the history of each key, the reader starts at sample 0, and skips replaced samples as it takes.
     let has_key_history = history.is_some() && !is_new && setup.wants_key_history(found.hot);
     let start = if has_key_history { 0 } else { start };
     let is_latched = offered.durability() == Durability::TransientLocal;
@@ -134,6 +141,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     source.endpoint = endpoint;
     source.is_remote =
         offered.is_remote() || registry.graph().flags_of(found.slot).is_some_and(|it| it & FLAG_FORWARDED != 0);
+    // A late joiner counts only those of a proxy's earlier losses that are missing from the history it would get.
     if let Some(history) = history.filter(|_| source.is_remote && !is_new) {
         let window = if setup.start != Start::Now && is_latched { history } else { 0 };
         let record = registry.graph().record(found.slot);
@@ -147,19 +155,19 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let has_history = start < bound || found.hot.qos().is_journaled();
     let is_dead = || has_history && !registry.context_alive(source.context, context_id);
     let is_closed = !matches!(found.state, SlotState::Joining | SlotState::Live) || !registry.graph().has_owner(found);
-    if (setup.ignore_local && context_id == registry.context_id())
-        || are_both_remote(registry, setup.slot, found.hot)
-        || (history.is_some() && !is_new && (is_closed || is_dead()))
-        || !offer_is_enough(registry, found.slot, found.hot, &setup.qos)
-        || setup.tap.earlier.iter().any(|earlier| offer_is_enough(registry, found.slot, found.hot, earlier))
-    {
+    let is_ignored = (setup.ignore_local && context_id == registry.context_id())
+    || are_both_remote(registry, setup.slot, found.hot)
+    || (history.is_some() && !is_new && (is_closed || is_dead()))
+    || !offer_is_enough(registry, found.slot, found.hot, &setup.qos)
+    // An earlier subscription of the same tap reads this data writer.
+    || setup.tap.earlier.iter().any(|earlier| offer_is_enough(registry, found.slot, found.hot, earlier));
+    if is_ignored {
         source.status = SourceStatus::Ignored;
     }
     let qos = offered.has_lifespan().then(|| registry.graph().qos_of(found.slot)).flatten();
     // As on Fast DDS, a subscription may shorten the lifespan.
-    let applies = setup.applies_lifespan && setup.is_subscription();
-    let requested = Some(setup.qos.lifespan).filter(|ns| *ns != Qos::INFINITE && applies);
-    let lifespans = qos.map(|qos| qos.lifespan).into_iter().chain(requested);
+    let applies = setup.applies_lifespan && setup.is_subscription() && setup.qos.lifespan != Qos::INFINITE;
+    let lifespans = qos.map(|qos| qos.lifespan).into_iter().chain(applies.then_some(setup.qos.lifespan));
     source.lifespan = lifespans.filter_map(|ns| u64::try_from(ns).ok()).min();
     // The user gets no events for days that ended before the reader joined. A publisher that ends
     // a day after this count finds the reader in the registry, and marks it.

@@ -21,7 +21,7 @@ use crate::values::options::{Demand, Limits};
 
 /// Streams: their events, and the credit that the reader returns.
 impl DataReader {
-    /// Like [`record_streams`](Self::record_streams), because the user has asked for the events.
+    /// Like [`record_streams`](Self::record_streams), on the user's request. Such a user can rejoin after shedding.
     #[cold]
     #[inline(never)]
     pub(crate) fn watch_streams(&self) {
@@ -36,7 +36,7 @@ impl DataReader {
         self.record_streams();
     }
 
-    /// From now on the reader records the events of streams, and those wake waiting threads.
+    /// From now on the reader records stream events, and they wake waiting threads.
     pub(crate) fn record_streams(&self) {
         if self.context().set_reason_to_poll(&self.setup.watches_streams) {
             // First ask the data writers to set a mark when their streams end, and then check for streams that have
@@ -57,13 +57,13 @@ impl DataReader {
         self.with_streams(|streams| streams.outcome())
     }
 
-    /// Works like [`stream_outcome`](Self::stream_outcome), but only if an event is waiting after which its stream
-    /// continues. The user has to get such an event before the samples that follow it.
+    /// Like [`stream_outcome`](Self::stream_outcome), but only while an event is queued that does not end its stream,
+    /// such as the end of a day. The user has to get such an event before the samples that follow it.
     pub(crate) fn outcome_before_samples(&self) -> Option<Outcome> {
-        self.with_streams(|streams| streams.outcome().filter(|_| streams.has_event_before_samples()))
+        self.with_streams(|streams| if streams.has_event_before_samples() { streams.outcome() } else { None })
     }
 
-    /// Whether an event is waiting, and one was recorded since the last call in which `report` was true.
+    /// Whether an event is queued, and one was recorded since the last report. With `report`, this call is a report.
     pub(crate) fn has_new_stream_event(&self, report: bool) -> bool {
         self.with_streams(|streams| streams.has_new_event(report))
     }
@@ -95,7 +95,7 @@ impl DataReader {
         })
     }
 
-    /// Records the events that are due, and then calls `f`.
+    /// Records any new stream events, and then calls `f`.
     #[cold]
     #[inline(never)]
     fn with_streams<R>(&self, f: impl FnOnce(&mut Streams) -> R) -> R {
@@ -162,8 +162,7 @@ impl DataReader {
         })
     }
 
-    /// Makes each reader join all of its publishers again. For the publishers of one process that happens at one
-    /// instant.
+    /// Makes each reader join all of its publishers again, atomically for the publishers of each process.
     pub(crate) fn join_many(mut readers: Vec<&DataReader>) -> Result<()> {
         // All calls lock the readers in the same order, so that two calls cannot deadlock.
         readers.sort_by_key(|reader| Arc::as_ptr(&reader.state));
@@ -236,7 +235,7 @@ pub struct Origin {
 
 /// Taps, which read every publisher of a topic from its first message.
 impl DataReader {
-    /// What the reader knows of the publisher of the sample that it has just taken.
+    /// Describes the publisher of a sample that the reader has just taken.
     pub(crate) fn origin(&self, taken: &Taken) -> Origin {
         let sources = &self.state.lock_to_run().queue.sources;
         let Some(index) = sources.find(taken.source) else { return Origin::default() };
@@ -250,7 +249,7 @@ impl DataReader {
         }
     }
 
-    /// How many samples the reader has not got, whether or not QoS allows that.
+    /// How many samples were replaced, lost or expired before the user took them.
     pub(crate) fn skipped(&self) -> u64 {
         // The scan finds the publishers that have gone. After a shutdown the count no longer changes.
         let _ = self.scanned(|_| ());

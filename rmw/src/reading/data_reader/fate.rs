@@ -1,4 +1,5 @@
-//! What becomes of a sample. A reader moves past a sample only by naming its [`Fate`], and [`Fates::add`] alone counts.
+//! The fates of samples, and their counters. A reader moves past a sample only by naming its [`Fate`], and all counting
+//! happens in [`Fates::add`].
 
 use super::setup::ReaderSetup;
 pub(super) use crate::domain::losses::LossCause;
@@ -7,7 +8,7 @@ use crate::values::error::Error;
 /// What has become of a sample.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// The user has got it.
+    /// The user has received it.
     Delivered,
     /// The depth or the user's bounds have left no room for it.
     Replaced,
@@ -19,7 +20,7 @@ pub(super) enum Fate {
     Duplicate,
     /// The reader does not expect it: it was sent before the reader joined, or the reader was shed.
     NotExpected,
-    /// The reader should have got it.
+    /// The reader should have received it.
     Lost(LossCause),
     /// It has passed the filter, and gets another fate when it leaves the filter's queue.
     Queued,
@@ -41,7 +42,7 @@ impl Fate {
 /// How many samples of a subscription have met each fate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Fates {
-    /// The user has got them.
+    /// The user has received them.
     pub delivered: u64,
     /// The depth or the user's bounds have left no room for them.
     pub replaced: u64,
@@ -53,7 +54,7 @@ pub struct Fates {
     pub duplicate: u64,
     /// They were sent before the subscription joined, or it was shed.
     pub not_expected: u64,
-    /// The subscription should have got them.
+    /// The subscription should have received them.
     pub lost: u64,
     /// They have passed the filter, and wait to be taken.
     pub queued: u64,
@@ -95,7 +96,7 @@ impl Fates {
         *total = total.saturating_add(count);
     }
 
-    /// How many samples came, but were replaced or lost.
+    /// How many samples were replaced or lost.
     pub(super) fn missed(&self) -> u64 {
         self.replaced.saturating_add(self.lost)
     }

@@ -1,15 +1,14 @@
 //! Reading through a content filter, which comes before the queue: depth, history and deadline see only the samples
 //! that pass it.
 //!
-//! The reader filters each sample once. The context's callback thread does that when the sample arrives, unless a take
-//! or wait of the user comes first. Publishers keep the samples that are not filtered yet, whatever the reader's depth.
-//! A sample that passes stays in its publisher's ring, and the reader queues its number. But a ring frees only its
-//! oldest samples. So when a rejected sample follows, the callback thread *saves* the queued ones: it copies them.
+//! The reader filters each sample once: in the context's callback thread when the sample arrives, unless a take or wait
+//! of the user comes first. Publishers keep the samples that are not filtered yet, whatever the reader's depth. A
+//! sample that passes stays in its publisher's ring, and the reader queues its number. A ring frees samples only in
+//! order, so a queued sample would pin all rejected ones after it. The callback thread then *saves* it, by copying it.
 //!
 //! One call filters no more samples than were unread when it began, so that a flood of rejected samples cannot block
-//! it. The call may then find nothing although samples are left. No wake-up is lost by that: those samples came after
-//! the waiting thread had announced that it will sleep, so their publisher has changed the word on which the thread
-//! sleeps.
+//! it. The call might then find nothing although samples are left. This loses no wake-up: those samples came after the
+//! waiting thread had set its sleep flag, so their publisher has rung the thread's doorbell.
 
 mod passed;
 
@@ -29,7 +28,7 @@ use crate::values::error::Result;
 use crate::values::messages::AttachmentHeader;
 use passed::{Passed, PassedQueue};
 
-/// The depth that a filtered reader shows to its peers. Publishers of older releases keep no more than this.
+/// The depth that a filtered reader announces. Publishers of older releases keep only this many samples for the filter.
 pub(super) fn window(depth: u64) -> u64 {
     depth.max(depth.saturating_mul(4).clamp(64, KEEP_ALL_DEPTH.into()))
 }
@@ -60,7 +59,7 @@ impl Filtered {
         self.filter.is_none() && self.passed.len() == 0
     }
 
-    /// Drops the samples of one source that have passed.
+    /// Drops the queued samples of one source.
     pub(super) fn forget(&mut self, queue: &mut SampleQueue, source: SourceId) {
         self.passed.forget(&mut queue.sources, source);
     }
@@ -84,10 +83,10 @@ impl Filtered {
         self.passed.len()
     }
 
-    /// Filters the unread samples, and saves the queued ones if they keep rejected samples in a ring.
+    /// Filters the unread samples, and saves the queued ones if they pin rejected samples in a ring.
     pub(super) fn filter_and_save(&mut self, queue: &mut SampleQueue) {
         self.count(queue);
-        // Credit and bounds are about what the publishers keep.
+        // Credit and bounds are measured by what the publishers still keep, so readers with those do not save.
         if queue.credit.is_none() && !queue.sources.window.is_bounded {
             self.passed.save(&mut queue.sources, &mut queue.samples);
         }
@@ -100,7 +99,8 @@ impl Filtered {
         self.after_filtering(queue, |filtered, queue| filtered.take_passed(queue, read))
     }
 
-    /// Filters the unread samples, and calls `find`. Repeats that once if the queue was full of samples that are gone.
+    /// Filters the unread samples, and calls `find`. If filtering stopped early and `find` found nothing, tries once
+    /// more: the queue was full of samples that are gone.
     fn after_filtering<T>(
         &mut self,
         queue: &mut SampleQueue,
@@ -155,6 +155,7 @@ impl Filtered {
     /// publisher.
     fn filter_next(&mut self, queue: &mut SampleQueue, index: usize) -> Result<bool> {
         let (queued, depth) = (self.passed.len(), queue.sources.window.depth);
+        // The queue may exceed the depth (with keys, or for a reader that must not skip), but not without limit.
         let is_on_disk = queue.sources.window.reads_whole_journal(&queue.sources[index]);
         if queued > depth.max(KEEP_ALL_DEPTH.into()) || (queued >= depth && is_on_disk) {
             return Ok(false);
@@ -168,6 +169,7 @@ impl Filtered {
             return Ok(true);
         };
         queue.relayed.record(&mut queue.sources, index, &meta);
+        // If the preceding samples were overwritten unfiltered, they were all sent before this one.
         if queue.sources.end_gap(index) {
             self.gap_end = self.gap_end.max(meta.sent_at);
         }
@@ -186,11 +188,12 @@ impl Filtered {
         Ok(true)
     }
 
-    /// Decides about the samples that were gone before the filter saw them. They are no loss if newer ones fill the
-    /// queue.
+    /// Gives a final fate to the samples that were overwritten before the filter saw them. They count as replaced if
+    /// newer samples fill the queue anyway, and otherwise as lost.
     #[cold]
     fn resolve_unfiltered(&mut self, queue: &mut SampleQueue) {
         let sources = &mut queue.sources;
+        // `count` and not `any`, because each source's flag has to be reset.
         let has_open_gap = (0..sources.len()).filter(|index| sources.end_gap(*index)).count() > 0;
         let is_newer = self.passed.front().is_some_and(|oldest| oldest.sent_at >= self.gap_end);
         let is_replaced = is_newer && self.passed.len() >= sources.window.depth && !has_open_gap && !sources.has_keys;
@@ -207,7 +210,7 @@ impl Filtered {
         if evaluate.is_some() {
             return Ok(evaluate);
         }
-        // Only the take can make a message from an attachment, and filter it.
+        // A sample with only an attachment passes here. The take builds its message, and filters it then.
         let lacks_message = |meta: &SlotMeta| AttachmentHeader::of(meta).is_some_and(|header| !header.has_message);
         Ok(samples.meta(sources, &sources[index], sequence)?.filter(lacks_message).map(|meta| (meta, true)))
     }
@@ -224,6 +227,7 @@ impl Filtered {
                 self.passed.remove(0, &mut queue.sources, Fate::Expired);
                 continue;
             }
+            // `None`: the sample is gone, or exceeds the bounds. A stale sample has passed only an earlier filter.
             let passes = match (&self.filter, oldest.copy()) {
                 _ if bounds::has_left_window(sources, &sources[index], sequence) => None,
                 (Some(filter), Some((_, message))) if oldest.is_stale => Some(filter.accepts(message)),

@@ -1,6 +1,6 @@
-//! The points at which extensions join a take. A refresh decides which of them a reader needs.
+//! Flags that let a take skip the code of extensions which the reader does not use. A refresh computes them.
 
-/// A set of hooks. Each hook asks its extensions again, so an unnecessary hook costs only time.
+/// A set of hooks: points in a take where extensions run. A needless hook costs only time, and changes no result.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Hooks(u8);
 

@@ -1,5 +1,5 @@
-//! Samples that are read from disk: history that a publisher's ring never had, or no longer has. The publisher's
-//! [`Notice`] has the location of its journal. "Shortage" means a lack of file descriptors or memory here.
+//! Reading samples from disk: history that a publisher's ring never had, or no longer has. The publisher's [`Notice`]
+//! has the location of its journal. A *shortage* here is a temporary lack of file descriptors or memory.
 //!
 //! The reader numbers the samples of a journaled source as the journal does. It tries the ring first, and then the
 //! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`).
@@ -32,7 +32,7 @@ struct KnownJournal {
     id: u64,
     /// `None`: this process cannot read the journal's folder.
     cursor: Option<Cursor>,
-    /// How far the reader had read the journal's publishers that have gone.
+    /// The last message that the reader has read from this journal's former publishers.
     read: Option<u64>,
 }
 
@@ -57,7 +57,7 @@ impl Journals {
             }
         }
         // A journal's publisher continues where its predecessor ended. If the reader knew only the successor, it would
-        // read the predecessor's messages as history, and so get them twice. So a shortage postpones all publishers.
+        // read the predecessor's messages as history, and get them twice. One postponed notice therefore postpones all.
         found.sort_by_key(|(notice, ..)| notice.base);
         for (notice, folder, index) in found {
             match postponed {
@@ -108,8 +108,8 @@ impl Journals {
         }
     }
 
-    /// Starts to read a source after sample `start` of its ring, as if the reader had joined at sample `head`. If the
-    /// source has a journal, the reader continues after message `read`, or else gets history from disk.
+    /// Starts to read a source after sample `start` of its ring, as if the reader had joined at sample `head`. With a
+    /// journal, the reader continues after journal message `read` if that is given, or else gets history from disk.
     pub(super) fn begin(&mut self, sources: &mut Sources, index: usize, (start, head): (u64, u64), read: Option<u64>) {
         let source = &sources[index];
         let (start, bound) = (source.base() + start, source.base() + head);
@@ -125,7 +125,10 @@ impl Journals {
         } else {
             bound.saturating_sub(sources.window.reach())
         };
-        let cursor = self.cursor(source).filter(|_| sources.setup.start != Start::Now && too_old < start)?;
+        let cursor = self.cursor(source)?;
+        if sources.setup.start == Start::Now || too_old >= start {
+            return None;
+        }
         let first = cursor.first(too_old + 1);
         // Drop the cursor's buffer, because the cursor may have read a message that is written but not published yet.
         cursor.forget();
@@ -212,7 +215,7 @@ impl Journals {
     }
 }
 
-/// Whether a publisher has a journal whose notice the reader has neither read nor given up.
+/// Whether a publisher has a journal whose notice the reader still has to read.
 pub(super) fn has_unread_notice(sources: &Sources, source: &Source) -> bool {
     matches!(source.journal, JournalLink::Absent | JournalLink::Postponed(_))
         && sources.cell(source).is_some_and(|cell| cell.qos().is_journaled())
@@ -244,8 +247,7 @@ fn read_notice(sources: &Sources, source: &Source) -> io::Result<Option<(Notice,
     Ok(Some((notice, folder)))
 }
 
-/// Why a notice is missing. A publisher writes its notice before it sets its journal flag in the registry, so a second
-/// try would find no more.
+/// Why a notice is missing. Retrying would not help: a publisher writes its notice before it sets its journal flag.
 fn missing_notice(sources: &Sources, source: &Source) -> JournalLink {
     if !is_alive(sources, source) {
         return JournalLink::PublisherGone;

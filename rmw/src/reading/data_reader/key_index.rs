@@ -1,11 +1,12 @@
-//! The reading side of a [key table](crate::domain::extensions::keys): a private list of the samples that the table
-//! has.
+//! The reading side of a [key table](crate::domain::extensions::keys): a private index of the samples in the table. The
+//! table has an *entry* for each key, with a small ring of that key's newest samples. A sample has a `sequence` number
+//! in the publisher's ring, and a separate `number` in its entry's ring.
 //!
-//! The publisher stores sample n in the table before it publishes sample n + 1. So a reader that has loaded the head n
-//! and then reads the table finds each sample before n, unless that sample was replaced or dropped. Sample n itself may
-//! not be there yet, and is in the publisher's ring then.
+//! The publisher stores sample n in the table before it publishes sample n + 1. A reader that loads the head n and then
+//! reads the table therefore finds each sample before n, unless that sample was replaced or dropped. Sample n itself
+//! might not be there yet, but is in the publisher's ring then.
 //!
-//! The list may name samples that have gone since. Each read checks the sequence number before the body.
+//! The index may list samples that have gone since, so each read checks the sequence number before the body.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
@@ -19,7 +20,6 @@ use crate::domain::extensions::keys::{Drops, DROPS_ENTRY};
 /// How often a read is repeated because the publisher has changed the table. A table is replaced at most 14 times.
 const MAX_TRIES: usize = 32;
 
-/// Where a sample is in the table.
 #[derive(Clone, Copy)]
 pub(super) struct Stored {
     pub(super) key: Key,
@@ -29,10 +29,9 @@ pub(super) struct Stored {
     pub(super) number: u64,
 }
 
-/// What the reader knows of one entry.
 #[derive(Default)]
 struct KnownEntry {
-    /// The ring's last sample that was listed or is gone.
+    /// The last `number` in the entry's ring that is already indexed, or is gone.
     number: u64,
     /// The sequence numbers of the listed samples, oldest first.
     samples: VecDeque<u64>,
@@ -46,7 +45,7 @@ pub(super) struct KeyIndex {
     by_key: HashMap<Key, usize>,
     /// The list is complete up to this sample.
     complete: u64,
-    /// How many of the publisher's drops the reader has counted as lost, or has not suffered from.
+    /// How many of the publisher's dropped samples the reader has counted as lost, or did not need.
     pub(super) known_drops: u64,
 }
 
@@ -76,7 +75,7 @@ impl KeyIndex {
         }
     }
 
-    /// Returns false if the entry has passed to another key meanwhile, or if the table was replaced.
+    /// Indexes an entry's new samples. Returns false if the entry got another key or the table was replaced meanwhile.
     fn update_entry(
         &mut self,
         memory: &dyn Segments,
@@ -89,8 +88,8 @@ impl KeyIndex {
         if newest <= self.entries[index].number {
             return true;
         }
-        // The name is loaded before and after the samples. A sample is retired before its entry is renamed, so the
-        // samples that are found in between have this key.
+        // The entry's name is its key. It is loaded before and after the samples, as in a seqlock: the publisher
+        // retires all samples before it renames an entry, so the samples found in between have this key.
         let key = Key(entry.name());
         let mut found = Vec::new();
         let mut listed_up_to = newest;
@@ -136,7 +135,6 @@ impl KeyIndex {
         *self = Self { known_drops: self.known_drops, ..Self::default() };
     }
 
-    /// The list is complete up to this sample.
     pub(super) fn complete(&self) -> u64 {
         self.complete
     }
@@ -190,7 +188,7 @@ pub(super) fn with_entry<R>(
     None
 }
 
-/// The samples that the publisher has dropped. `None`: it changes the record faster than this process reads it.
+/// The publisher's count of dropped samples. `None`: the count kept changing while this process tried to read it.
 pub(super) fn drops(memory: &dyn Segments, table: &AtomicU64) -> Option<Drops> {
     (0..MAX_TRIES).find_map(|_| {
         with_entry(memory, table, DROPS_ENTRY, |entry| {

@@ -1,8 +1,8 @@
-//! Reading publishers of a type with keys: the depth counts for each key, over all such publishers together.
+//! Reading publishers of a type with keys: the depth applies to each key, over all such publishers together.
 //!
 //! The reader moves its watermark past the samples that newer ones of the same key have replaced. It needs no
-//! definition of the type, because the publisher's [key table](crate::domain::extensions::keys) says which sample has
-//! which key. History and live samples take the same path: a late joiner starts at sample 0.
+//! definition of the type, because the publisher's [key table](crate::domain::extensions::keys) records each sample's
+//! key. History (the samples up to `join_bound`) and live samples take the same path: a late joiner starts at sample 0.
 
 use shoal_message::Key;
 
@@ -14,7 +14,7 @@ use super::sources::{KeyCheck, Source, Sources};
 /// Moves the watermark of a source to just before the next sample that the reader has to read.
 pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
     let source = &sources[index];
-    // Comparing each source with all others at each take would need quadratic time.
+    // Cache the result: comparing each source with all others at each take would need quadratic time.
     let check =
         KeyCheck { activations: sources.activations(), window: sources.window.reach(), watermark: source.watermark() };
     if !sources.reads_by_key(source) || source.key_check.get() == Some(check) {
@@ -22,7 +22,9 @@ pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index:
     }
     let unread = sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()));
     let is_alone = sources.iter().all(|other| other.id == source.id || !sources.is_behind(other));
-    if unread == 0 || (is_alone && unread <= sources.window.reach() && source.watermark() >= source.bound) {
+    // Nothing can have been replaced if only this source has unread samples, all of them live and within the depth.
+    let all_fit = is_alone && unread <= sources.window.reach() && source.watermark() >= source.bound;
+    if unread == 0 || all_fit {
         return;
     }
     if update_all(sources, samples) {
@@ -53,19 +55,16 @@ pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, 
     samples.stored(sources, source, sequence).ok().flatten().map(|stored| stored.key)
 }
 
-/// Moves past the samples up to `last`, which the reader will not get. They are lost as far as the publisher has
-/// dropped samples among them, and were replaced otherwise.
+/// Moves past the samples up to `last`, which the reader will not get. As many count as lost as the publisher has
+/// dropped among them; the others count as replaced.
 pub(super) fn skip_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
     let lost = samples.new_drops(sources, &sources[index], sources[index].watermark(), last);
-    sources.advance_live(
-        index,
-        last - lost,
-        if sources.window.filters_all { Fate::Unfiltered } else { Fate::Replaced },
-    );
+    let fate_of_others = if sources.window.filters_all { Fate::Unfiltered } else { Fate::Replaced };
+    sources.advance_live(index, last - lost, fate_of_others);
     sources.advance(index, last, Fate::Lost(LossCause::Keys));
 }
 
-/// Returns false if a table cannot be mapped. Nothing of it is skipped then, and the next read reports the error.
+/// Updates the key indexes. Returns false if a table cannot be mapped; the next read then reports the error.
 fn update_all(sources: &Sources, samples: &mut Samples) -> bool {
     let mut is_complete = true;
     for source in sources.iter().filter(|source| source.is_keyed && sources.is_behind(source)) {
@@ -101,7 +100,7 @@ fn newer_elsewhere(sources: &Sources, samples: &Samples, source: &Source, stored
         let index = samples.key_index(other)?;
         let later_after = |after| index.count_later(stored.key, other.in_ring(after), stored.meta.sent_at);
         let live = later_after(other.watermark().max(other.bound));
-        // For a deeper reader, the table may have more old samples than the history gives to this one.
+        // The table may keep more old samples for a deeper reader. This reader gets only the latched ones.
         let history = later_after(other.watermark()).saturating_sub(live).min(other.latched.unwrap_or(0).into());
         Some(live + history)
     };

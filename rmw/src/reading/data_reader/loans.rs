@@ -9,10 +9,9 @@ use crate::reading::hazard::hazard;
 use crate::reading::loan::{Held, Holder};
 use crate::values::messages::{Attachment, AttachmentHeader, AttachmentSink, Incoming, CDR_LITTLE_ENDIAN};
 
-/// Gives one sample to `holder`. The holder may keep the sample if all of this is true: the sample is stored in a
-/// memory block of its own, has the native byte order and at least `min_size` bytes, a hazard word (which keeps the
-/// publisher from reusing the block) is free, and the publisher does not ask for copies. With `None` for `min_size` the
-/// holder always has to copy.
+/// Passes one sample to `holder`. The holder may keep it zero-copy if the sample has its own chunk, the native byte
+/// order and at least `min_size` bytes, a hazard word is free, and the publisher does not request copies. With `None`
+/// for `min_size` the holder always has to copy.
 pub(super) fn lend(location: Location<'_>, min_size: Option<usize>, holder: Holder<'_>) -> ReadResult {
     let (samples, sources, source, sequence) = match location {
         Location::Source(samples, sources, source, sequence) => (samples, sources, source, sequence),
@@ -31,7 +30,7 @@ pub(super) fn lend(location: Location<'_>, min_size: Option<usize>, holder: Hold
     let context = &sources.setup.context;
     let memory = samples.views.memory(source.context_id, context.peers());
     let Ok(loan) = ring::read_loan(&memory, cell.ring(), source.context, source.in_ring(sequence), hazard) else {
-        // An ordinary read finds out why, and searches outside the ring.
+        // Fall back to an ordinary read, which reports the cause, and also searches the key table and the journal.
         return samples.read(sources, source, sequence, &mut |message| holder(message, None));
     };
     let meta = loan.meta();
@@ -57,7 +56,7 @@ pub(super) fn lend(location: Location<'_>, min_size: Option<usize>, holder: Hold
     Ok(result.map(|result| result.map(|()| meta)))
 }
 
-/// Gives the attachment of a sample to `sink`. `Ok(None)`: the sample is not taken yet.
+/// Passes the attachment of a sample to `sink`. `Ok(None)`: the caller has to take the sample in the ordinary way.
 pub(super) fn read_attachment(
     samples: &mut Samples,
     sources: &Sources,
@@ -65,10 +64,11 @@ pub(super) fn read_attachment(
     sequence: u64,
     sink: AttachmentSink<'_>,
 ) -> ReadResult {
-    // An attachment is for the readers that its publisher knew, so history has none.
-    let Some(cell) = sources.cell(source).filter(|_| !source.is_remote && sequence > source.bound) else {
+    let Some(cell) = sources.cell(source) else { return Ok(None) };
+    // An attachment is only for the local readers that existed when it was sent, so history has none.
+    if source.is_remote || sequence <= source.bound {
         return Ok(None);
-    };
+    }
     let Some(meta) = samples.meta(sources, source, sequence)? else { return Ok(None) };
     let Some(AttachmentHeader { len, has_message }) = AttachmentHeader::of(&meta) else { return Ok(None) };
     let memory = samples.views.memory(source.context_id, sources.setup.context.peers());
@@ -78,10 +78,11 @@ pub(super) fn read_attachment(
         let start = if has_message { offset + size as u64 } else { offset };
         memory.bytes(segment, start, len as usize).map(Payload::to_vec)
     });
-    // Without a head, the registry slot belongs to another data writer by now.
+    // Check the head after the copy: if it is `None`, the registry slot has passed to another data writer meanwhile.
     let Some(bytes) = bytes.filter(|_| sources.head(source).is_some()) else {
         return memory.check_mapped().map(|()| None);
     };
+    // How many newer samples the publisher has sent by now.
     let newer = || {
         let head = ring::head_after_registering(cell.head());
         sources.head(source).map_or(u64::MAX, |_| head.saturating_sub(sequence))

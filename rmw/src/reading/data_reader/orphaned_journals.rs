@@ -17,7 +17,7 @@ use crate::journal::folder::{FileId, Folder};
 use crate::values::error::{Error, Result};
 use crate::values::options::Start;
 
-/// How often, and with which pause, the reader checks a journal that is locked by a publisher it does not know yet.
+/// How often the reader retries a journal that is locked by a publisher it has not found yet.
 const MAX_TRIES: usize = 50;
 const RETRY_DELAY: Duration = Duration::from_millis(1);
 
@@ -66,7 +66,9 @@ fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<Fil
         let Some((info, last)) = folder.last_message(&files)? else { return Ok(()) };
         let setup = &queue.sources.setup;
         let is_same_type = match_key(&info.topic, &info.type_name, &info.type_hash) == setup.channel.match_key;
-        if !is_same_type || setup.qos.reliability == Reliability::Reliable && !setup.qos.is_lenient && !info.reliable {
+        let lacks_reliability =
+            setup.qos.reliability == Reliability::Reliable && !setup.qos.is_lenient && !info.reliable;
+        if !is_same_type || lacks_reliability {
             return Ok(());
         }
         // Scan the registry again: a publisher that has come since the last scan may have written some of these

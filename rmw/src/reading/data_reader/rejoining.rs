@@ -1,10 +1,9 @@
 //! Joining publishers again: one publisher that the reader was disconnected from for lagging, or all publishers of
 //! several readers at once.
 //!
-//! The reader stays in the registry, so after each sample the publisher sets a mark, or finds it still set. The reader
-//! first records that the publisher may have unread samples, and then loads the publisher's head. A sample above that
-//! head is committed later, so its mark is still to come. A sample whose mark the reader has taken before is at or
-//! below that head.
+//! A rejoin cannot miss a sample. The reader stays in the registry, so the publisher keeps marking it. The reader first
+//! activates the publisher's class (treats it as marked), and then loads the head. A sample above that head is
+//! committed later, and brings its own mark. A sample whose mark was already cleared is at or below it.
 
 use shoal_registry::{Gid, HotCell};
 use shoal_shm::ring;
@@ -14,7 +13,7 @@ use super::sources::Sources;
 use super::take::SampleQueue;
 use crate::values::error::{Error, Result};
 
-/// How often the heads of one process's publishers are read, in the hope that none of them moves during one round.
+/// How often `join_many` tries to read the heads of one process's publishers without any of them moving in between.
 const MAX_TRIES: usize = 100_000;
 
 /// The parts of a locked reader that a join changes.
@@ -54,7 +53,8 @@ fn warn_of_short_history(sources: &Sources) {
     }
 }
 
-/// Moves the topic's generation as a new reader does, so that a publish in progress keeps its oldest latched sample.
+/// Increments the topic's generation as a new reader does (by storing the unchanged depth), so that a publish in
+/// progress keeps its oldest latched sample.
 fn announce(sources: &Sources) {
     sources.registry.own(sources.setup.slot).set_kept_depth(sources.own_cell().qos().depth());
 }
@@ -76,10 +76,10 @@ pub(super) fn rejoin(mut reader: Joiner<'_>, publisher: &Gid) -> Option<u64> {
     Some(reader.queue.sources[index].bound)
 }
 
-/// Makes each reader join all of its publishers again. For the publishers of one process that happens at one instant.
+/// Makes each reader join all of its publishers again, atomically for the publishers of each process.
 ///
 /// # Errors
-/// A process published so fast that no such instant was found. No reader has joined again then.
+/// A process published so fast that no consistent set of its heads was found. No reader has joined again then.
 pub(super) fn join_many(mut readers: Vec<Joiner<'_>>) -> Result<()> {
     // Each entry: the context of a publisher, the index of a reader, and the publisher's index in that reader.
     let mut all = Vec::new();

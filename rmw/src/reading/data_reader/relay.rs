@@ -32,7 +32,7 @@ pub struct Peeked {
     pub is_history: bool,
 }
 
-/// A run of samples of a publisher with keys that no reader of some depth gets.
+/// Consecutive samples of a keyed publisher that a reader of a given depth skips, because their keys have newer ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replaced {
     /// The last sample of the run.
@@ -41,14 +41,14 @@ pub struct Replaced {
     pub dropped: u64,
 }
 
-/// The losses of a bridge's proxy that concern subscriptions which ask for history.
+/// The messages that a bridge's proxy has lost, as far as they matter to subscriptions that request history.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LostHistory {
-    /// How many lost messages a subscription would count that joins now.
+    /// How many lost messages a subscription would count if it joined now.
     pub missing: u64,
     /// How many messages the proxy has counted as lost only for such subscriptions.
     pub total: u64,
-    /// The subscriptions that existed at this time know of these losses already. In ns of CLOCK_MONOTONIC.
+    /// Subscriptions that existed at this time have already counted these losses. In ns of CLOCK_MONOTONIC.
     counted_at: u64,
 }
 
@@ -59,13 +59,13 @@ impl LostHistory {
         Self { missing, total, counted_at: record.history_counted_at() }
     }
 
-    /// The subscriptions that existed so long ago know of these losses already. `None`: no subscription does.
+    /// Subscriptions that existed this long ago have already counted these losses. `None`: no subscription has.
     pub fn counted_ago(&self) -> Option<Duration> {
         (self.counted_at > 0).then(|| Duration::from_nanos(mono_ns().saturating_sub(self.counted_at)))
     }
 }
 
-/// How far a publisher has come, as a relay sees it.
+/// The state of a publisher, as a relay sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct PublisherProgress {
     /// Identifies the publisher in calls of the relay.
@@ -143,7 +143,7 @@ impl PublisherProgress {
         self.is_keyed && self.journal.is_none()
     }
 
-    /// Merges the result of a later poll. By then the registry may know less about a publisher that has left.
+    /// Merges the result of a later poll, which may lack data about a publisher that has left the registry meanwhile.
     pub fn update(&mut self, later: PublisherProgress) {
         self.head = self.head.max(later.head);
         self.has_left = later.has_left;
@@ -160,7 +160,7 @@ impl PublisherProgress {
 /// A data reader whose watermarks (the last sample read of each publisher) move only when its user confirms samples.
 pub(crate) struct RelayReader {
     pub(crate) data_reader: DataReader,
-    /// The topic's change counter at the last poll.
+    /// The topic's generation at the last poll.
     polled: Option<u64>,
 }
 
@@ -181,7 +181,7 @@ impl RelayReader {
             || self.polled != Some(setup.writers_generation())
     }
 
-    /// How many samples were dropped with their ended publishers before a poll has reported them.
+    /// How many samples were freed with their destroyed publishers before a poll had reported them.
     pub(crate) fn lost_of_ended(&self) -> u64 {
         self.data_reader.state.lock().queue.sources.counts.lost_of_ended
     }
@@ -193,7 +193,8 @@ impl RelayReader {
             let queue = &mut state.queue;
             let (mut classes, mut gone) = (queue.sources.take_marks(), Vec::new());
             let now = Some(queue.sources.setup.writers_generation());
-            if std::mem::replace(&mut self.polled, now) != now || queue.sources.generation != now {
+            let has_topic_changed = std::mem::replace(&mut self.polled, now) != now;
+            if has_topic_changed || queue.sources.generation != now {
                 classes = ALL_CLASSES;
                 queue.sources.count_dropped();
                 gone = queue.sources.to_vec();
@@ -217,6 +218,7 @@ impl RelayReader {
             let Some(source) = sources.find(SourceId::Writer(slot)).map(|index| &sources[index]) else {
                 return Ok(None);
             };
+            // Reads one sample, and appends it to `out` if that is given. `None`: it is gone or has expired.
             let peek_at = |samples: &mut Samples, sequence, out: Option<&mut Vec<u8>>| {
                 let found = samples.visit(sources, source, sequence, |meta, message| {
                     let age = mono_ns().saturating_sub(meta.sent_at);
@@ -238,7 +240,7 @@ impl RelayReader {
             if source.is_keyed {
                 samples.update_key_index(sources, source)?;
             }
-            // A table of keys has samples that are older than all samples in the ring.
+            // Try the key table first, because it may have samples that are older than all samples in the ring.
             while let Some(stored) = first_stored(samples, source, from).filter(|stored| *stored <= to) {
                 if samples.slot_of(sources, source, stored).is_some() {
                     break;
@@ -252,7 +254,8 @@ impl RelayReader {
                 return Ok(None);
             }
             for _ in 0..MAX_SEARCHES {
-                // Eviction takes only large samples, so any sample that still has its slot may be the first one left.
+                // An evicted sample keeps its slot, and a later small one may still be there. Try each sample in turn
+                // until one has lost its slot.
                 while from < to {
                     if let Some(found) = peek_at(samples, from, Some(out))? {
                         return Ok(Some(found));
@@ -277,8 +280,8 @@ impl RelayReader {
         })
     }
 
-    /// How many of these samples belong to the publisher's history, but are gone. The history of a journal or of a
-    /// publisher with keys has no fixed length, so nothing counts there.
+    /// How many of these samples belong to the publisher's history, but are gone. Returns 0 for a publisher with a
+    /// journal or with keys, whose history has no fixed length.
     pub(crate) fn count_missing_history(&self, slot: SlotId, candidates: RangeInclusive<u64>) -> Result<u64> {
         self.data_reader.locked(|state| {
             let (sources, samples) = (&state.queue.sources, &mut state.queue.samples);
@@ -302,7 +305,7 @@ impl RelayReader {
         })
     }
 
-    /// The samples after sample `after` that `depth` newer samples of the same key, up to sample `last`, have replaced.
+    /// Finds the samples directly after `after` that have `depth` newer samples of their key, counting up to `last`.
     pub(crate) fn replaced(&self, slot: SlotId, after: u64, last: u64, depth: u64) -> Result<Replaced> {
         self.data_reader.locked(|state| {
             let (sources, samples) = (&state.queue.sources, &mut state.queue.samples);

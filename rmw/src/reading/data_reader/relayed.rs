@@ -1,10 +1,11 @@
 //! Skipping duplicates of messages from other computers.
 //!
-//! After a bridge has restarted or a link was down, the latched messages of a remote publisher arrive a second time,
-//! from a new local publisher. The reader skips the messages that it has taken before. A best-effort reader
-//! also takes the [early copies](Relayed::as_early_copy) of messages, and then skips the later ones.
+//! After a bridge has restarted or a link was down, the latched messages of a remote publisher (an *origin*) arrive a
+//! second time, from a new local publisher. The reader skips the messages that it has taken before.
 //!
-//! The samples that a reader skips in these ways are *copies*. They do not count against its depth or its bounds.
+//! While a bridge waits for a lost message, it publishes later ones twice: at once as [early
+//! copies](Relayed::as_early_copy), and again in order. Best-effort readers take the early copy, and reliable ones the
+//! other. All samples that a reader skips in these ways are *copies*, and do not count against its depth or bounds.
 
 use std::collections::VecDeque;
 
@@ -38,7 +39,7 @@ impl Copies {
         self.0.binary_search_by_key(&sequence, |(copy, _)| *copy).is_ok()
     }
 
-    /// The last sample before the `count` newest ones that are no copies.
+    /// The last sample before the newest `count` ones, not counting copies.
     pub(super) fn before_newest(&self, head: u64, count: u64) -> u64 {
         let mut last = head.saturating_sub(count);
         for (copy, _) in self.0.iter().rev() {
@@ -61,9 +62,9 @@ impl Copies {
 
 #[derive(Default)]
 pub(super) struct DuplicateFilter {
-    /// For each remote publisher (its `origin`), the number of the last message that the reader has got.
+    /// For each origin, the number of the last message that the reader has received.
     origins: Vec<(u32, u32)>,
-    /// How many samples had been replaced when the reader got the last of these.
+    /// The reader's count of replaced samples when it last received a remote message.
     replaced: u64,
 }
 
@@ -85,15 +86,15 @@ impl DuplicateFilter {
         sources[index].watermark() != before
     }
 
-    /// `None`: the reader wants the sample. `previous` is the last unread sample before it that the reader wants, and
-    /// becomes this one then.
+    /// The fate of a copy, or `None` if the reader wants the sample. `previous` tracks the last wanted sample across
+    /// the calls of one scan, so that duplicates among unread samples are found too.
     fn fate_if_copy(&self, setup: &ReaderSetup, meta: &SlotMeta, previous: &mut Option<Relayed>) -> Option<Fate> {
         let Related::Relayed(marked) = Related::of_sample(meta) else { return None };
         let original = self.early_copy(marked);
         let is_for_others = original.is_some() && setup.qos.reliability != Reliability::BestEffort;
         let message = original.unwrap_or(marked);
         let is_older = message.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < setup.joined_at;
-        if is_for_others || is_older && setup.start == Start::Now {
+        if is_for_others || (is_older && setup.start == Start::Now) {
             return Some(Fate::NotExpected);
         }
         let is_unread =
@@ -105,8 +106,8 @@ impl DuplicateFilter {
         None
     }
 
-    /// Finds the unread copies of the publisher at `index`. The ring may have overwritten the oldest unread samples. Of
-    /// those, this skips as many as must have been copies, because the original's numbers leave no room for them.
+    /// Finds the unread copies of the publisher at `index`. If the ring has overwritten more unread samples than are
+    /// missing in the origin's numbering, the surplus must have been copies, and is skipped here.
     #[cold]
     pub(super) fn find_copies(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> Copies {
         let mut copies = Copies::default();
@@ -122,6 +123,7 @@ impl DuplicateFilter {
             }
             first_wanted = first_wanted.or(previous);
         }
+        // How many of the origin's messages lie between the last one received and the first wanted one in the ring.
         let missed = first_wanted.and_then(|next| Some(next.sequence.wrapping_sub(self.last_of(next.origin)?) - 1));
         let last_overwritten_copy = missed.map_or(0, |missed| (first - 1).saturating_sub(missed.into()));
         if last_overwritten_copy > source.watermark() {
@@ -131,7 +133,7 @@ impl DuplicateFilter {
     }
 
     /// Skips the samples of the publisher at `index` that exceed the reader's window, without counting copies against
-    /// that window. Returns how many samples stay that the reader wants.
+    /// that window. Returns how many wanted samples remain.
     #[cold]
     pub(super) fn skip_beyond_reach(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> u64 {
         let Some(head) = sources.head(&sources[index]) else { return 0 };
@@ -160,8 +162,7 @@ impl DuplicateFilter {
         wanted
     }
 
-    /// How many of the unread samples that the reader wants are copies of such a sample of another publisher. Two
-    /// bridges may publish the same message.
+    /// How many wanted unread samples duplicate one of another source. Two bridges may publish the same message.
     #[cold]
     pub(super) fn count_cross_source_copies(&self, sources: &Sources, samples: &mut Samples) -> u64 {
         let remote = || sources.ready().iter().map(|index| &sources[*index]).filter(|it| sources.may_have_copies(it));
@@ -183,7 +184,7 @@ impl DuplicateFilter {
         names.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
     }
 
-    /// Remembers a sample that the user or a filter has got, if the sample came from another computer.
+    /// Remembers a sample that the user or a filter has received, if the sample came from another computer.
     #[inline]
     pub(super) fn record(&mut self, sources: &mut Sources, index: usize, meta: &SlotMeta) {
         if sources[index].is_remote {
@@ -229,14 +230,14 @@ impl DuplicateFilter {
     }
 }
 
-/// The first unread sample from which on the ring has all slots up to `head`.
+/// The oldest unread sample that still has its ring slot, as all later ones up to `head` do.
 fn first_in_ring(sources: &Sources, samples: &mut Samples, source: &Source, head: u64) -> u64 {
     let unread = (source.watermark() + 1..=head).rev();
     let in_ring = unread.take_while(|sequence| samples.slot_of(sources, source, *sequence).is_some());
     in_ring.last().unwrap_or(head.saturating_add(1))
 }
 
-/// Sequence numbers wrap around.
+/// Whether `sequence <= last`, for numbers that wrap around.
 fn is_up_to(sequence: u32, last: u32) -> bool {
     sequence.wrapping_sub(last) as i32 <= 0
 }

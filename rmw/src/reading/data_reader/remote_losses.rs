@@ -1,21 +1,24 @@
-//! The messages of a remote publisher that never reached its proxy, the publisher by which a bridge represents it.
-//! The proxy counts them in its record in the registry, and each reader adds them to its lost event.
+//! Counts the messages of a remote publisher that never reached its local proxy. The proxy counts them in the registry,
+//! and each reader adds them to its lost event.
+//!
+//! A best-effort reader can notice a loss before the proxy does, because it takes *early copies*: messages that the
+//! bridge publishes out of order while it waits for a lost one. The counters here keep such a loss from counting twice.
 
 use shoal_registry::Record;
 
 use super::setup::ReaderSetup;
 use crate::values::options::Start;
 
-/// Which losses of one proxy a reader has counted, or need not count.
+/// The losses of one proxy that a reader has accounted for: those of `live` messages, and those of `history`.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RemoteLosses {
     live: u64,
     history: u64,
     /// The losses from before the reader joined that it still has to count.
     missing_history: u64,
-    /// How many messages the reader has got or counted ahead of the proxy's reliable ones, through early copies.
+    /// How many messages the reader has received or counted as lost through early copies, ahead of the proxy.
     ahead: u64,
-    /// How many of the proxy's losses the reader has counted before it has come to their gaps.
+    /// How many losses the proxy has reported whose gaps in the numbering the reader has not reached yet.
     before_gaps: u64,
 }
 
@@ -46,8 +49,8 @@ impl RemoteLosses {
         (live - known).saturating_add(history).saturating_add(std::mem::take(&mut self.missing_history))
     }
 
-    /// A best-effort reader has come to a message. Returns how many losses it has to count that the proxy has not
-    /// reported. Call [`take_new`](Self::take_new) first, so that each gap counts once, whichever shows it first.
+    /// Called when a best-effort reader receives a message. Returns how many losses before it the proxy has not
+    /// reported yet. Call [`take_new`](Self::take_new) first, so that each loss counts once, whoever notices it first.
     pub(super) fn on_message(&mut self, between: MessageGap) -> u64 {
         let Some(gap) = between.gap else {
             self.ahead = 0;
@@ -65,7 +68,7 @@ impl RemoteLosses {
     }
 }
 
-/// What lies between two messages that a reader has got from a remote publisher.
+/// The gap between two messages that a reader has received from a remote publisher.
 #[derive(Clone, Copy)]
 pub(super) struct MessageGap {
     /// How many numbers are missing. `None`: there was no earlier message.

@@ -18,7 +18,7 @@ use crate::values::error::Result;
 use crate::values::messages::{AttachmentHeader, BufferSink, Incoming, Related, Sink};
 
 /// The result of reading a sample into the user's message. An outer error: this process cannot map the sample, which
-/// stays unread. `None`: the sample is gone. An inner error comes from the user's sink, and the sample is used up.
+/// stays unread. `None`: the sample is gone. An inner error comes from the user's sink, and the sample is consumed.
 pub(super) type ReadResult = Result<Option<Result<SlotMeta>>>;
 
 /// The memory and the files in which a reader finds samples.
@@ -29,11 +29,11 @@ pub(super) struct Samples {
     /// The mappings that contain messages on loan.
     pub(super) loan_views: LoanViews,
     pub(super) journals: Journals,
-    /// What the sources with keys have in their tables.
+    /// The index of each keyed source's key table.
     keys: HashMap<SourceId, KeyIndex>,
     /// Holds the copy of a short sample. The first read allocates it: most endpoints of a system never read a sample.
     buffer: Option<Box<InlineBuf>>,
-    /// Why a ring last did not have a sample.
+    /// Why the last failed read of a ring did not find its sample.
     last_miss: Option<ReadError>,
 }
 
@@ -86,7 +86,7 @@ impl Samples {
                 Ok(found) => return memory.check_not_truncated().map(|()| found),
                 Err(miss) => *self.last_miss.insert(miss),
             };
-            // A data writer keeps the segment of a sample that this reader has announced.
+            // A data writer never frees a segment that a hazard protects, so someone else has removed the file.
             if matches!(miss, ReadError::Invalid(_)) && memory.is_missing() && is_registered(sources, source) {
                 sources.registry.file_check().report_removed_segment(source.context_id);
             } else {
@@ -130,8 +130,8 @@ impl Samples {
         visitor.map_or(Ok(None), |visitor| self.journals.visit(sources, source, sequence, visitor))
     }
 
-    /// Why the sample is gone that the last read has missed. Only an evictor changes the files of a data writer that
-    /// has ended.
+    /// Why the last read did not find its sample. If the data writer has left the graph, unreadable memory counts as a
+    /// shortage and not as damage, because only an evictor changes that writer's files.
     #[cold]
     pub(super) fn cause_of_miss(&self, sources: &Sources, source: &Source) -> LossCause {
         if source.journal_id().is_some() {
@@ -161,8 +161,8 @@ impl Samples {
         ring::preview(&memory, cell.ring(), source.in_ring(sequence)).map(|preview| preview.meta)
     }
 
-    /// The number of the oldest unread sample that still has its slot, if that sample has expired. The earlier samples
-    /// then count as expired too. A later sample would prove nothing, because a bridge backdates its samples.
+    /// The oldest unread sample that still has its slot, if it has expired. The earlier, overwritten samples then count
+    /// as expired too. Only the oldest is checked, because a bridge backdates samples, so later ones may expire first.
     pub(super) fn find_expired(
         &mut self,
         sources: &Sources,
@@ -211,7 +211,8 @@ impl Samples {
         let memory = self.views.memory(source.context_id, sources.setup.context.peers());
         let size_of = |sequence| ring::read_size(&memory, sources.cell(source)?.ring(), source.in_ring(sequence));
         let mut last = head;
-        while let Some(size) = Some(last).filter(|last| *last > after).and_then(size_of) {
+        while last > after {
+            let Some(size) = size_of(last) else { break };
             if let Some(result) = visitor(last, size.into()) {
                 return Some(result);
             }
@@ -239,7 +240,6 @@ impl Samples {
 
 /// The tables of the sources with keys.
 impl Samples {
-    /// What a source's table had at the last [update](Self::update_key_index).
     pub(super) fn key_index(&self, source: &Source) -> Option<&KeyIndex> {
         self.keys.get(&source.id)
     }
@@ -272,8 +272,10 @@ impl Samples {
     pub(super) fn new_drops(&mut self, sources: &Sources, source: &Source, after: u64, last: u64) -> u64 {
         let Some(table) = sources.key_table(source) else { return last - after };
         let memory = self.views.memory(source.context_id, sources.setup.context.peers());
-        let drops = key_index::drops(&memory, table).filter(|_| is_registered(sources, source));
-        let Some(drops) = drops else { return last - after };
+        let Some(drops) = key_index::drops(&memory, table) else { return last - after };
+        if !is_registered(sources, source) {
+            return last - after;
+        }
         let known = &mut self.keys.entry(source.id).or_default().known_drops;
         let among_these = source.in_ring(last).min(drops.newest).saturating_sub(source.in_ring(after));
         let new = drops.count.saturating_sub(*known).min(among_these);
@@ -286,21 +288,20 @@ impl Samples {
     }
 }
 
-/// Whether a sample that was found in the ring is sample `sequence` of this source. The registry slot may belong to
-/// another data writer by now. Or the publisher has begun a journal that the reader does not know yet, and numbers its
-/// samples differently.
+/// Whether a sample that was found in the ring is really sample `sequence` of this source. It is not if the registry
+/// slot has passed to another data writer, or if the publisher has begun a journal that the reader has not found yet,
+/// which changes the numbering.
 #[inline(always)]
 pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMeta, sequence: u64) -> bool {
     is_registered(sources, source)
         && match (Related::of_sample(meta), source.journal) {
             (Related::JournalNumber(number), JournalLink::Found { .. }) => number == sequence,
-            // An attachment without its message looks like a number in a journal.
+            // In the header, an attachment without its message is encoded like a journal number.
             (Related::JournalNumber(_), link) => link == JournalLink::Damaged && AttachmentHeader::of(meta).is_none(),
             _ => true,
         }
 }
 
-/// Whether the source still has its registry slot.
 #[inline]
 fn is_registered(sources: &Sources, source: &Source) -> bool {
     source.slot.as_ref().is_some_and(|slot| sources.registry.slot_words().is_registered(slot))
@@ -315,7 +316,7 @@ fn read_long(
     message: Incoming<'_>,
     sink: BufferSink<'_>,
 ) -> Result<()> {
-    // A filter may reject the next message.
+    // A reader with a filter does not read ahead, because the filter may reject the next message.
     let publisher = source.id.slot().filter(|_| !sources.own_cell().qos().has_filter() && may_poll());
     let Some(publisher) = publisher else { return sink(message, None) };
     let (setup, context) = (&sources.setup, &sources.setup.context);

@@ -16,7 +16,6 @@ use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::values::clock::mono_ns;
 use crate::values::options::Start;
 
-/// The settings and flags of a data reader.
 pub(crate) struct ReaderSetup {
     pub(crate) context: Arc<Context>,
     pub(crate) slot: SlotId,
@@ -24,6 +23,7 @@ pub(crate) struct ReaderSetup {
     /// The kind of endpoint that the reader reads from: publishers or clients.
     pub(crate) data_writers: Kind,
     pub(crate) qos: Qos,
+    /// Which earlier samples the reader gets: none, the latched ones, or all that the data writers still have.
     pub(crate) start: Start,
     /// How many unread samples the reader keeps, of all data writers together.
     pub(crate) depth: u32,
@@ -35,9 +35,9 @@ pub(crate) struct ReaderSetup {
     pub(crate) applies_lifespan: bool,
     pub(crate) ignore_local: bool,
     pub(crate) tap: TapScope,
-    /// The reader's user reports the losses in its own words.
+    /// Losses are not logged, because the reader's user (a tool) reports them itself.
     pub(crate) hides_losses: bool,
-    /// The user has to know when the depth replaces samples.
+    /// Samples that the depth replaces are logged as a warning.
     pub(crate) expects_all: bool,
     /// When the reader joined, in ns of CLOCK_MONOTONIC.
     pub(crate) joined_at: u64,
@@ -45,7 +45,7 @@ pub(crate) struct ReaderSetup {
     pub(crate) departures: CachedFlags,
     /// The reader records the events of streams, such as their ends.
     pub(crate) watches_streams: AtomicBool,
-    /// The user has asked for these events, and not only the configuration file.
+    /// The user has requested these events. Without this flag, only the configuration file has.
     pub(crate) user_asks_for_streams: AtomicBool,
     /// The user claims items of work queues instead of taking samples.
     pub(crate) shares_work: AtomicBool,
@@ -69,7 +69,7 @@ pub struct TapScope {
     /// Publishers that were created at this time or later are read from their first sample, even if they have ended. In
     /// ns of CLOCK_MONOTONIC.
     pub since: Option<u64>,
-    /// The QoS profiles of the tap's earlier subscriptions. The publishers that match one of them are left to it.
+    /// The QoS profiles of the tap's earlier subscriptions. This one ignores the publishers that match any of those.
     pub earlier: Vec<Qos>,
 }
 
@@ -128,7 +128,7 @@ impl ReaderSetup {
         }
     }
 
-    /// A counter that moves whenever a data writer of the topic appears, changes or leaves.
+    /// A counter that is incremented whenever a data writer of the topic appears, changes or leaves.
     pub(super) fn writers_generation(&self) -> u64 {
         self.context.registry().graph().writers_generation(self.channel.topic)
     }
@@ -158,8 +158,8 @@ impl ReaderSetup {
 
     /// Like [`start_at`](Self::start_at), for a reader that has joined the data writer before.
     ///
-    /// DDS does not announce the depth of a writer. So its proxy has none, and repeats the history only for a new
-    /// reader. For an earlier reader, the history is what the proxy still has within that reader's own depth.
+    /// DDS does not announce a writer's depth, so its proxy has depth 0, and repeats the history only for a new reader.
+    /// A rejoining reader instead gets what the proxy still has, up to the reader's own depth.
     pub(super) fn restart_at(&self, offered: HotQos, head: u64, window: u64) -> u64 {
         if self.has_unknown_history(offered) {
             return head.saturating_sub(window.min(self.depth.into()));
@@ -186,8 +186,8 @@ impl UnreadSamples {
         Self { topic, watermarks: Watermarks::default() }
     }
 
-    /// Call this when the reader ends. If a cache still has the watermarks, the end of a later reader frees them,
-    /// because the cache's thread may be a real-time thread.
+    /// Call this when the reader is dropped. If a wait's cache still has the watermarks, they are parked in a global
+    /// list for a later call to free. The cache must not free them, because it may belong to a real-time thread.
     pub(super) fn end(self: &Arc<Self>) {
         static ENDED: ForkSafe<Vec<Arc<UnreadSamples>>> = ForkSafe::new(Vec::new());
         self.watermarks.hide();
@@ -198,7 +198,7 @@ impl UnreadSamples {
         }
     }
 
-    /// Whether a take would surely find a sample of the marked `classes`. If not, ask the reader.
+    /// Whether a take would surely find a sample of the marked `classes`. If false, the caller checks under the lock.
     #[inline(always)]
     pub(crate) fn surely_exist(&self, registry: &Registry, classes: u64) -> bool {
         let head = |slot| ring::newest(registry.slot_words().cell(KnownCell::new(slot)).head());

@@ -1,9 +1,11 @@
-//! How far a reader has read each of its [`Source`]s: its watermarks. A user who holds a sample's credit has taken the
-//! sample, but lets the publisher count it as unread.
+//! How far a reader has read each of its [`Source`]s: its watermarks.
+//!
+//! An *acknowledgement* tells a data writer which samples it may drop. It lags behind the watermark while a sample is
+//! `waiting` in a filter's queue, or is `held`: taken by a user who has not returned its flow-control credit yet.
 //!
 //! Other modules get only shared references to a [`Source`], so [`Sources`] alone keeps these invariants:
-//! 1. The copy of a watermark that waits see is never below the watermark.
-//! 2. A class stays [active](classes) while one of its sources has an unread sample.
+//! 1. The copy of a watermark that waits read without the lock is never below the watermark.
+//! 2. A class stays [active](classes), so that takes check it, while one of its sources has an unread sample.
 //! 3. When a sample is taken or skipped, the table of acknowledgements is updated in the same call. The table never
 //!    includes a sample that has passed a filter and was not taken, or whose credit the user holds.
 //! 4. Each sample that a watermark passes is counted with its [`Fate`].
@@ -35,7 +37,7 @@ pub(crate) use classes::{bits, ALL_CLASSES};
 pub(super) use source::{JournalLink, KeyCheck, SendTime, Source, SourceId, SourceStatus};
 pub(super) use window::Overflow;
 
-/// What the sources of the active classes have.
+/// The result of [`Sources::find_ready`].
 pub(super) struct Unread {
     /// How many samples are above the watermarks.
     pub(super) total: u64,
@@ -50,7 +52,7 @@ pub(super) struct Sources {
     pub(super) hooks: Hooks,
     pub(super) window: Window,
     pub(super) counts: SampleCounts,
-    /// The topic's change counter at the last full scan. `None`: the reader has to scan again in any case.
+    /// The topic's generation at the last full scan. `None`: the reader has to scan again in any case.
     pub(super) generation: Option<u64>,
     /// A scan has found a data writer that passes on messages from another computer.
     pub(super) has_remote: bool,
@@ -71,7 +73,7 @@ impl Deref for Sources {
     }
 }
 
-/// Which sources have watermarks.
+/// Adding and removing sources.
 impl Sources {
     pub(super) fn new(setup: Arc<ReaderSetup>, needs_acks: bool) -> Self {
         Self {
@@ -146,9 +148,9 @@ impl Sources {
         self.list.find_keyed();
     }
 
-    /// Whether the source's samples may include [copies](super::relayed) that have to be left out of the window. A
-    /// filter and keys have their own limits, only the bounds may shed a reader, and a queue of KEEP_ALL is too long to
-    /// be searched.
+    /// Whether [duplicates from a bridge](super::relayed) have to be discounted before the window is applied. Not for a
+    /// filter or keys, which have their own limits; not if the reader would be shed, which only its bounds decide; and
+    /// not for a KEEP_ALL queue, which is too long to search.
     pub(super) fn may_have_copies(&self, source: &Source) -> bool {
         let window = &self.window;
         source.is_remote && !source.is_keyed && !window.would_shed(source) && window.reach() < KEEP_ALL_DEPTH.into()
@@ -181,12 +183,10 @@ impl Sources {
         self.active() & 1 << source.id.class() != 0
     }
 
-    /// See [`ActiveClasses::activations`].
     pub(super) fn activations(&self) -> u64 {
         self.active.activations()
     }
 
-    /// See [`ActiveClasses::take_marks`].
     #[inline(always)]
     pub(super) fn take_marks(&mut self) -> u64 {
         self.active.take_marks(self.list.registry.slot_words().cell(self.own_slot.cell))
@@ -230,7 +230,6 @@ impl Sources {
         }
     }
 
-    /// See [`ActiveClasses::deactivate`].
     #[inline]
     pub(super) fn deactivate(&mut self, classes: u64) {
         self.active.deactivate(self.list.registry.slot_words().cell(self.own_slot.cell), classes);
@@ -330,7 +329,7 @@ impl Sources {
         self.advance(index, last, fate);
     }
 
-    /// Skips all samples up to `last`, because more samples came than are kept.
+    /// Skips all samples up to `last`, because the reader's queue has no room for them.
     #[cold]
     #[inline(never)]
     pub(super) fn skip_to(&mut self, index: usize, last: u64) {
@@ -341,7 +340,7 @@ impl Sources {
         );
     }
 
-    /// Returns whether the samples just before the next one were gone before the filter saw them, and forgets that.
+    /// Returns and resets the flag that says that samples were overwritten before the filter saw them.
     pub(super) fn end_gap(&mut self, index: usize) -> bool {
         std::mem::take(&mut self.list[index].has_gap)
     }
@@ -367,7 +366,8 @@ impl Sources {
     /// Stops reading a source. Returns the last sample that was taken, or `None` if the reader was shed before.
     pub(super) fn shed(&mut self, index: usize) -> Option<u64> {
         let source = &mut self.list[index];
-        if std::mem::replace(&mut source.status, SourceStatus::Shed) == SourceStatus::Shed {
+        let before = std::mem::replace(&mut source.status, SourceStatus::Shed);
+        if before == SourceStatus::Shed {
             return None;
         }
         let last = source.taken();
@@ -395,8 +395,8 @@ impl Sources {
         self.list[index].counted = self.list[index].watermark;
     }
 
-    /// Counts the fate of a sample that leaves the filter's queue. Of its source, the queue still has the samples from
-    /// `waiting` on, and has no copy of those from `unsaved` on.
+    /// Counts the fate of a sample that leaves the filter's queue. `waiting` is the source's oldest sample that is
+    /// still queued, and `unsaved` the oldest such sample of which the reader has no private copy.
     pub(super) fn dequeue(&mut self, source: SourceId, waiting: Option<u64>, unsaved: Option<u64>, fate: Fate) {
         self.counts.dequeue(fate);
         if let Some(index) = self.find(source).filter(|index| self.list[*index].is_reading()) {
@@ -406,35 +406,33 @@ impl Sources {
         }
     }
 
-    /// See [`SampleCounts::count_dropped`].
     pub(super) fn count_dropped(&mut self) {
         if self.counts.count_dropped(&mut self.list, &self.window) {
             self.invalidate();
         }
     }
 
-    /// See [`SampleCounts::count_lost_on_the_way`].
     pub(super) fn count_lost_on_the_way(&mut self, classes: u64) {
         self.counts.count_lost_on_the_way(&mut self.list, classes);
     }
 
-    /// See [`SampleCounts::count_gap`].
     pub(super) fn count_gap(&mut self, index: usize, between: MessageGap) {
         self.counts.count_gap(&mut self.list[index], between);
     }
 }
 
-/// Showing the watermarks to the data writers.
+/// Acknowledging samples to the data writers.
 impl Sources {
     pub(super) fn has_acks(&self) -> bool {
         self.acks.is_enabled()
     }
 
-    /// Makes the publishers keep every sample until the reader has filtered it, or ends that.
+    /// Sets whether the publishers keep every sample until the reader has filtered it.
     pub(super) fn set_filters_all(&mut self, filters_all: bool) {
-        if std::mem::replace(&mut self.window.filters_all, filters_all) == filters_all {
+        if self.window.filters_all == filters_all {
             return;
         }
+        self.window.filters_all = filters_all;
         if filters_all {
             self.acks.enable_with(Arrival::Filtered);
             self.rebuild_acks_if_stale();
@@ -451,7 +449,7 @@ impl Sources {
         }
     }
 
-    /// Keeps a sample unacknowledged whose credit the user is about to hold.
+    /// Keeps a sample unacknowledged, because the user is about to take it and hold its credit.
     pub(super) fn add_held(&mut self, index: usize, sequence: u64) {
         self.list[index].held.get_or_insert(sequence);
     }
@@ -495,9 +493,10 @@ impl Sources {
         self.acks.free();
     }
 
-    /// From now on only [`confirm`](Self::confirm) moves the watermarks. The remote subscription may be older than
-    /// this reader, so it counts as behind each data writer until it has confirmed something.
+    /// Makes the reader a relay: from now on only [`confirm`](Self::confirm) moves the watermarks. The remote
+    /// subscription may be older than this reader, so it counts as behind each data writer until it confirms something.
     pub(super) fn begin_relay(&mut self) {
+        // A relay does not read orphaned journals.
         self.list.update(|source| source.id.slot().is_some(), |_, _| ());
         for index in 0..self.list.len() {
             let source = &mut self.list[index];

@@ -1,4 +1,5 @@
-//! The state of a data reader: its queue of samples, and the way in which they reach the user.
+//! The state under a data reader's lock. It passes each call on to one of three [`TakeMode`]s: directly to the queue of
+//! samples, through a content filter, or to work queues.
 
 use std::sync::Arc;
 
@@ -20,11 +21,10 @@ use crate::domain::notes::write_demand;
 use crate::values::error::{Error, Result};
 use crate::values::options::Demand;
 
-/// What a data reader keeps under its lock.
 pub(super) struct ReaderState {
     pub(super) queue: SampleQueue,
     pub(super) take_mode: TakeMode,
-    /// The reader has told network bridges that it has a filter or consumes work queues.
+    /// The reader has published a [`Demand`], which tells network bridges that it has a filter or consumes work queues.
     has_demand: bool,
     /// A lower bound for the reader's history depth. A lock-step run (a deterministic replay) raises it, so that no
     /// sample is skipped.
@@ -45,7 +45,7 @@ impl ReaderState {
         Self { queue, take_mode: TakeMode::Direct, has_demand: false, min_depth: 1 }
     }
 
-    /// Decides what all takes and waits need until the reader or its data writers change.
+    /// Caches what takes and waits need, until the reader or its data writers change.
     #[cold]
     fn refresh(&mut self) {
         self.queue.refresh();
@@ -77,7 +77,7 @@ impl ReaderState {
             self.queue.prune();
         }
         if taken.is_none() {
-            // The take may have found only samples that are gone, and no later sample may come.
+            // Report the counts now: the take may have skipped lost samples, and there might be no later take.
             self.queue.report_take_counts();
             if result.is_err() && self.queue.counter.is_on {
                 let sources = &self.queue.sources;
@@ -112,7 +112,8 @@ impl ReaderState {
         }
     }
 
-    /// Skips what the depth has replaced so far, which a new filter would count as lost. The reader must have joined.
+    /// Skips the samples that the depth has replaced so far, because a new filter would count them as lost. Call this
+    /// only after the reader has joined.
     pub(super) fn skip_replaced(&mut self) {
         if matches!(self.take_mode, TakeMode::Direct) {
             self.queue.poll_and_count();
@@ -196,11 +197,12 @@ impl ReaderState {
             TakeMode::Direct | TakeMode::Work(_) => sources.setup.depth_per_writer.max(self.min_depth).into(),
         };
         bounds.set_window(sources, unbounded);
-        // Bounds count all samples, and in a lock-step run the window has room for all.
         let has_filter = matches!(self.take_mode, TakeMode::Filtered(_));
         if has_filter {
             sources.setup.losses.expect_unwanted();
         }
+        // Publishers need not keep extra samples for the filter if bounds limit all samples anyway, or if a lock-step
+        // run (`min_depth` > 1) has made the window large enough for all.
         sources.set_filters_all(has_filter && !sources.window.is_bounded && self.min_depth == 1);
     }
 
@@ -213,7 +215,7 @@ impl ReaderState {
         }
     }
 
-    /// After a new join, makes the callback thread report the history, for which no sender wakes it.
+    /// After a rejoin, wakes the callback thread to report the history. No publisher wakes it for old samples.
     pub(super) fn announce_history(&mut self) {
         if !self.queue.counter.is_on {
             return;
@@ -224,6 +226,7 @@ impl ReaderState {
         wake_thread(&self.queue.sources.registry);
     }
 
+    /// Prepares for a rejoin.
     pub(super) fn for_joining(&mut self) -> rejoining::Joiner<'_> {
         bounds::leave_rejoining_to_user(&mut self.queue.sources);
         self.queue.scan().if_changed();
@@ -233,7 +236,7 @@ impl ReaderState {
 
     pub(super) fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
         let ReaderState { queue, take_mode, .. } = self;
-        // Also after a shutdown, or a moment that has passed would keep the callback thread awake.
+        // Do this even after a shutdown, or a due time in the past would keep the callback thread awake.
         queue.sources.setup.arrived.repeat_if_due(queue.sources.counts.fates().delivered);
         if !context.is_usable() {
             queue.counter.is_incomplete = false;
@@ -247,7 +250,7 @@ impl ReaderState {
                 arrivals::count(&mut queue.sources);
                 let available = arrivals::available(&queue.sources, &mut queue.samples);
                 if available == 0 {
-                    // No take follows that would clear the marks.
+                    // Clear the marks here, because no take follows that would do so.
                     queue.prune();
                 }
                 available

@@ -2,8 +2,8 @@
 //! [`StreamWriter`](crate::StreamWriter) explains streams and days.
 //!
 //! The reader records that a stream has ended or broken, or that a day has ended, once it has read the samples before
-//! that event. Nothing is recorded until the user asks. From then on the registry keeps the slot of a data writer that
-//! has ended until this reader has seen the end, as it does for unread samples.
+//! that event. Nothing is recorded until the user requests events. From then on the registry keeps the slot of a
+//! finished data writer until this reader has seen the end, as it does for unread samples.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -23,13 +23,12 @@ pub struct StreamEvent {
     /// The GID of the publisher. `None`: all publishers of the topic have ended.
     pub publisher: Option<Gid>,
     /// The sequence number of the last sample of the stream or of the day, or of the last sample that a subscription
-    /// took before it was shed. 0 for the whole topic, and for a publisher that sent
-    /// nothing.
+    /// took before it was shed. 0 for the whole topic, and for a publisher that sent nothing.
     pub last_sequence: u64,
 }
 
-/// The most events that are kept for a user who takes none. Further events are recorded when the user has made room. If
-/// a publisher leaves the registry before that, its end replaces the oldest event.
+/// The maximum number of queued events. Further events are recorded only after the user has taken some. If a publisher
+/// leaves the registry before that, its end replaces the oldest event.
 const MAX_EVENTS: usize = 1024;
 
 /// How far the events of one source are recorded.
@@ -73,12 +72,12 @@ impl Streams {
         self.events.front().map(|event| event.outcome)
     }
 
-    /// Whether an event is waiting after which its stream continues.
+    /// Whether an event is queued that does not end its stream, such as the end of a day.
     pub(super) fn has_event_before_samples(&self) -> bool {
         self.events.iter().any(|event| event.outcome.stream_continues())
     }
 
-    /// Whether an event is waiting, and one was recorded since the last call in which `report` was true.
+    /// Whether an event is queued, and one was recorded since the last report. With `report`, this call is a report.
     pub(super) fn has_new_event(&mut self, report: bool) -> bool {
         let has_new_event = self.total > self.reported && !self.events.is_empty();
         if report {
@@ -132,7 +131,10 @@ impl Streams {
         if sources.counts.has_cut_stream.take() {
             self.worst = Some(Outcome::Broken);
         }
-        let Some(outcome) = self.worst.filter(|_| !self.is_full()) else { return };
+        let Some(outcome) = self.worst else { return };
+        if self.is_full() {
+            return;
+        }
         let mut open = sources.iter().filter(|source| !source.is_ignored() && !self.has_ended(source));
         if !open.any(|source| sources.is_in_graph(source) || sources.has_unread(source)) {
             self.worst = None;
@@ -222,7 +224,8 @@ impl HeldCredit {
         self.count = held.checked_sub(count).ok_or_else(|| {
             Error::InvalidArgument(format!("{count} samples consumed, but only {held} were taken and not yet consumed"))
         })?;
-        while let Some(run) = self.runs.front_mut().filter(|_| count > 0) {
+        while count > 0 {
+            let Some(run) = self.runs.front_mut() else { break };
             let (source, released) = (run.source, count.min(run.last - run.first + 1));
             count -= released;
             run.first += released;

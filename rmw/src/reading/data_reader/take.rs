@@ -1,7 +1,8 @@
 //! Taking a sample: the unread samples of all [`Source`]s form one queue, in the order in which they were sent.
 //!
-//! The queue leaves out what KEEP_LAST does not keep, and samples whose lifespan has ended. Extensions that change what
-//! a take does are fields of the queue. A filter, a work queue and a relay replace the take, and use the queue.
+//! The queue skips what KEEP_LAST does not keep, and expired samples. It checks only the *active* classes, whose marks
+//! the reader has seen. Extensions that modify a take are fields of the queue; a filter, a work queue and a relay have
+//! their own take, built on the queue. "Copies" are duplicates that a bridge has sent.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -133,7 +134,7 @@ impl SampleQueue {
         Ok(())
     }
 
-    /// Returns false if it has only moved past samples that the user cannot get.
+    /// One attempt to take. Returns false if it has only skipped samples, so that the caller has to try again.
     #[inline(always)]
     fn try_take(
         &mut self,
@@ -146,7 +147,7 @@ impl SampleQueue {
         if hooks.has(Hooks::SKIPS) && self.skip_relayed(index) {
             return Ok(false);
         }
-        // A long read must not make other threads report the sample again and again.
+        // Hide the sample first, or waits in other threads would keep reporting it during a long read.
         self.sources.hide_from_waits(index, sequence);
         let meta = match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
             Some(Ok(meta)) => meta,
@@ -175,8 +176,7 @@ impl SampleQueue {
         Ok(())
     }
 
-    /// Activates the classes of data writers that have announced samples, and finds new
-    /// data writers. Returns false if there was nothing to do.
+    /// Activates the newly marked classes, and finds new data writers. Returns false if there was nothing to do.
     #[inline(always)]
     pub(super) fn poll(&mut self) -> bool {
         let is_marked = unread::is_marked(self.sources.own_cell().pending());
@@ -268,8 +268,8 @@ impl SampleQueue {
     }
 
     /// Calls `visit` up to `count` times, each time with the source whose next sample is the oldest, among the
-    /// [ready](Sources::ready) sources that `is_chosen`. `visit` moves the source's watermark, and returns whether to
-    /// go on. Returns false if `visit` has stopped, or has caused a scan.
+    /// [ready](Sources::ready) sources that `is_chosen`. `visit` advances the source's watermark, and returns whether
+    /// to continue. Returns false if `visit` has stopped the loop, or has caused a scan, which invalidates the indices.
     pub(super) fn for_oldest(
         &mut self,
         count: u64,
@@ -282,10 +282,12 @@ impl SampleQueue {
         }
         for _ in 0..count {
             let Some(Reverse((time, index))) = self.by_time.pop() else { break };
-            let watermark = (self.sources[index].id, self.sources[index].watermark());
-            let continues = visit(self, index, time)?;
-            let source = self.sources.get(index).filter(|it| it.id == watermark.0 && it.watermark() > watermark.1);
-            let Some(source) = source.filter(|_| continues) else { return Ok(false) };
+            let (id, watermark) = (self.sources[index].id, self.sources[index].watermark());
+            if !visit(self, index, time)? {
+                return Ok(false);
+            }
+            let advanced = self.sources.get(index).filter(|it| it.id == id && it.watermark() > watermark);
+            let Some(source) = advanced else { return Ok(false) };
             if self.sources.is_behind(source) {
                 self.by_time.push(Reverse((self.samples.next_send_time(&self.sources, source), index)));
             }
@@ -369,8 +371,8 @@ impl SampleQueue {
         self.sources[index].is_remote && self.relayed.skip_known(&mut self.sources, &mut self.samples, index)
     }
 
-    /// Moves past a sample that could not be read, unless the cause was a journal that the reader did not know yet. The
-    /// indices of the sources may then have changed.
+    /// Moves past a sample that could not be read. If its publisher has begun a journal that the reader has not opened
+    /// yet, this scans instead, which may change the indices of the sources.
     #[cold]
     pub(super) fn skip_unreadable(&mut self, index: usize, sequence: u64) -> Result<()> {
         let source = &self.sources[index];
@@ -384,7 +386,7 @@ impl SampleQueue {
             return Ok(());
         }
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
-        // A reader with such bounds is shed instead, but a publisher promises only as much history as it still has.
+        // A gap sheds the reader (below) and is no loss. A gap in the history does not: history is not guaranteed.
         let sheds = self.sources.window.overflow == Overflow::Shed;
         let fate = if sheds {
             Fate::NotExpected
@@ -407,7 +409,7 @@ impl SampleQueue {
         Ok(())
     }
 
-    /// Keeps a sample unacknowledged that the user is about to get, if the user holds credit.
+    /// If the user holds credit, keeps the sample that is being taken unacknowledged.
     #[inline]
     pub(super) fn hold_credit(&mut self, index: usize, sequence: u64) {
         if let Some(credit) = &mut self.credit {
@@ -415,7 +417,7 @@ impl SampleQueue {
         }
     }
 
-    /// What the user learns of a sample that was just counted as delivered.
+    /// The metadata of a sample that was just counted as delivered.
     #[inline(always)]
     pub(super) fn describe(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
         if self.sources.hooks.has(Hooks::REPORTS) {
@@ -445,7 +447,7 @@ impl SampleQueue {
         (self.sources.counts.fates().delivered > 0).then_some(self.last_received)
     }
 
-    /// Shows observers of the domain how many samples were taken and missed. A service reports nothing, because its
+    /// Reports to observers how many samples were taken and missed. A service reports nothing, because its
     /// cell in the registry has no room for the counts.
     #[inline(always)]
     pub(super) fn report_take_counts(&self) {

@@ -1,9 +1,9 @@
 //! Work queues: the reader shares their items with other readers. It claims one item at a time, and acknowledges it.
 //!
 //! For a queue, the watermark of the [`Source`] is the last item up to which all items are acknowledged, by any reader.
-//! So the queue counts as unread while there is work. That keeps the memory of a publisher that has left, and delays
-//! the publisher's end-of-stream event until the last acknowledgement. A claim expires when its lease ends. The queue's
-//! table has a cell with the state of each item.
+//! The queue therefore counts as unread while any work is left. That keeps the memory of a publisher that has left, and
+//! delays the publisher's end-of-stream event until the last acknowledgement. The queue's shared table has a cell with
+//! the state of each item. A claim expires after a time limit, its *lease*.
 
 use std::sync::Arc;
 
@@ -52,8 +52,8 @@ struct Producer {
     table: Option<Arc<Table>>,
     /// The last item up to which all items are acknowledged.
     done: u64,
-    /// For each position in the queue's window, the [offer](Claim::offer) (one occasion on which an item was free to
-    /// claim) that was last counted for a callback.
+    /// For each position in the queue's window, the last [offer](Claim::offer) that was counted for a callback. An
+    /// offer identifies one occasion on which an item became free to claim.
     counted: Vec<u64>,
 }
 
@@ -87,9 +87,11 @@ impl Work {
         queue.poll();
         let fails = self.update(queue).is_err();
         let SampleQueue { sources, counter, .. } = queue;
+        // A lasting error counts as an arrival only once.
         sources.setup.arrived.add(u64::from(fails && !counter.is_incomplete));
         counter.is_incomplete = fails;
-        let (mut available, mut next) = (u64::from(fails), None);
+        let mut available = u64::from(fails);
+        let mut next = None;
         for Producer { slot, table, counted, .. } in &mut self.producers {
             let (Some(table), Some(index)) = (table, sources.find(SourceId::Writer(*slot))) else { continue };
             counted.resize(table.window() as usize, 0);
@@ -242,7 +244,7 @@ impl Work {
                 queue.sources.counts.add(1, Fate::Delivered);
                 Ok(Some((queue.describe(index, sequence, meta), item)))
             }
-            // The item is no message of the type, or is gone. Another consumer could not read it either.
+            // The item cannot be deserialized, or is gone. Acknowledge it: no other consumer could read it either.
             Err(error @ Error::Decode(_)) => {
                 acknowledge(sources, table, &item);
                 queue.sources.counts.add(1, Fate::of_refused(&error, &queue.sources.setup));
@@ -277,7 +279,7 @@ fn free_items<'a>(
     next_lease_end: &'a mut Option<u64>,
 ) -> impl Iterator<Item = (u64, Claim)> + 'a {
     let (head, clock) = (sources.head(source).filter(|_| !source.is_ignored()).unwrap_or(0), table.clock());
-    // Check at most one window of items, because a broken publisher may claim any number as its newest.
+    // Check at most one window of items, because a broken publisher may report any number as its head.
     let items = (source.watermark() + 1..=head).take(table.window() as usize);
     items.map_while(|item| Some((item, table.cell(item)?))).filter_map(move |(item, cell)| {
         match cell.status(item, clock, |member| sources.registry.consumers().is_member(member)) {

@@ -55,13 +55,8 @@ impl DataWriter {
         let registry = self.context.registry();
         let (_, endpoint) = self.hot().owner();
         self.context.record_awaited_endpoint();
-        state.set_mode(Mode::Queue(work_queue::create(
-            registry.dir(),
-            registry.context_id(),
-            endpoint,
-            window,
-            lease,
-        )?));
+        let table = work_queue::create(registry.dir(), registry.context_id(), endpoint, window, lease)?;
+        state.set_mode(Mode::Queue(table));
         Ok(())
     }
 
@@ -98,8 +93,7 @@ impl DataWriter {
         if state.keys.is_some() {
             self.warn_of_keyed_journal();
         }
-        // Set the journal flag and alert the readers before the first sample. So a reader that finds the sample knows
-        // that it has to read the notice, the file that says where the journal is.
+        // Set the flag and mark the readers before the first sample, so that they read the notice before that sample.
         registry.own(self.info.slot).announce_journal();
         registry.consumers().mark_readers(self.info.slot);
         Ok(())
@@ -121,11 +115,12 @@ impl DataWriter {
         }
         let slot = self.info.slot;
         let context = &*self.context;
+        // No reader can hold a chunk of a table that does not exist yet.
         let memory = &mut TableMemory { context, registry, slot, cache: &mut state.cache, hold: &mut |_| false };
         let table = KeyTable::new(fields, state.writer.inline_capacity(), memory)
             .map_err(|source| Error::alloc("the table of a publisher's keys", source))?;
         state.keys = Some(Box::new(table));
-        // Readers that know the publisher already scan again before they read its first sample.
+        // This makes existing readers scan again before they read the first sample.
         registry.own(slot).announce_keys();
         if matches!(state.mode, Mode::Journal(_)) {
             self.warn_of_keyed_journal();
@@ -155,7 +150,6 @@ impl DataWriter {
         })
     }
 
-    /// Works like [`send`](Self::send).
     pub(crate) fn send_attached(&self, sample: &Attached<'_>) -> Result<u64> {
         self.send_locked(&mut *self.context.lock_to_run(&self.state)?, sample.size()?, Content::Attached(sample))
     }

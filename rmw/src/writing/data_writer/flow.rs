@@ -2,10 +2,9 @@
 //! chunk of the stream. Credit is how many more chunks may be sent now.
 //!
 //! A sample is in flight until every consumer has consumed it. The consumers are the reliable KEEP_ALL readers, and
-//! their tables of acknowledgements record how far each has come. A producer that waits for credit stores in a shared
-//! word which sample's acknowledgement has to wake it, as a blocked publisher does. Before the first consumer has
-//! joined there is no credit, because a consumer that is still joining may start after the samples that are sent now.
-//! After the last consumer has left there is none either.
+//! their tables of acknowledgements record how far each has read. A producer that waits for credit stores in a shared
+//! word which sample's acknowledgement has to wake it, as a blocked publisher does. There is no credit before the first
+//! consumer has joined, because that consumer might miss samples sent earlier, nor after the last one has left.
 
 use shoal_registry::{Durability, Interest, KEEP_ALL_DEPTH};
 use shoal_shm::credit;
@@ -112,9 +111,8 @@ impl DataWriter {
         self.measure(state, u64::MAX)
     }
 
-    /// Returns true if there is credit, and also if there will never be any. The calling thread has announced that it
-    /// will sleep, or calls again after doing so. If there is no credit now, the consumers are asked to wake the caller
-    /// when they return some.
+    /// Returns true if there is credit, or never will be any. Otherwise requests a wake-up from the consumers for when
+    /// they return some. Before it sleeps, the caller must have called this at least once after setting its sleep flag.
     pub(crate) fn has_credit(&self) -> bool {
         if !self.context.is_usable() {
             return true;
@@ -128,7 +126,8 @@ impl DataWriter {
         let now = self.measure(state, 1)?;
         let wake_at = (!now.ends_a_wait()).then(|| (state.writer.head() + 1).saturating_sub(now.window).max(1));
         let Mode::Stream(flow) = &mut state.mode else { return Ok(true) };
-        if std::mem::replace(&mut flow.wake_at, wake_at) == wake_at {
+        let is_unchanged = std::mem::replace(&mut flow.wake_at, wake_at) == wake_at;
+        if is_unchanged {
             return Ok(wake_at.is_none());
         }
         let Some(wake_at) = wake_at else {
@@ -141,8 +140,7 @@ impl DataWriter {
         Ok(self.measure(state, 1)?.ends_a_wait())
     }
 
-    /// The state of the stream. The consumers' tables are read again only if the acknowledgements that are known allow
-    /// fewer than `want` chunks.
+    /// The state of the stream. Rereads the acknowledgements only if the cached ones allow fewer than `want` chunks.
     fn measure(&self, state: &mut WriterState, want: u64) -> Result<StreamState> {
         let (head, info) = (state.writer.head(), &self.info);
         let WriterState { readers, mode, finished, .. } = state;

@@ -13,7 +13,7 @@ use crate::values::messages::{not_on_loan, SharedBytes, Stamp};
 use crate::writing::loan::LoanedBuffer;
 use crate::writing::sample::{no_memory, not_mapped};
 
-/// A publisher lends this many messages at a time even from the file system's reserve.
+/// A publisher may have this many loans at once even if they use the file system's reserve (its last free quarter).
 const LOANS_IN_RESERVE: usize = 3;
 
 impl DataWriter {
@@ -78,7 +78,7 @@ impl DataWriter {
         })
     }
 
-    /// Like [`send_loan`](Self::send_loan), for the part `body` of the memory. The loan may outlast a failure.
+    /// Like [`send_loan`](Self::send_loan), for the part `body` of the memory. A failure might not end the loan.
     pub(crate) fn send_part(&self, buffer: LoanedBuffer, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let state = &mut *self.context.lock_to_run(&self.state)?;
         let size = state.loans.get(buffer).ok_or_else(|| buffer.error())?.size();
@@ -93,8 +93,7 @@ impl DataWriter {
 
     /// Keeps the memory of a loan unchanged after the loan was sent, until [`return_loan`](Self::return_loan).
     ///
-    /// A reader protects such memory with a hazard word in shared memory. The user needs none: other processes free the
-    /// pages only after this context was dropped.
+    /// Unlike a reader, the user needs no hazard: other processes free the pages only after this context was dropped.
     pub(crate) fn keep_loan(&self, buffer: LoanedBuffer) -> Result<()> {
         let registry = self.context.registry();
         if registry.is_forked() {
@@ -122,8 +121,8 @@ impl DataWriter {
         !self.context.registry().is_forked() && self.state.lock_to_run().loans.get(buffer).is_some()
     }
 
-    /// Whether the user may still write into memory of this data writer, or reads a loan that it has sent and kept.
-    /// True also during a send, for which this does not wait: a signal handler may have interrupted that send.
+    /// Whether the user may still write into a loan, or read one that was sent and kept. Also true during a send: this
+    /// does not wait for the lock, because it may run in a signal handler that has interrupted that send.
     pub(crate) fn has_loans(&self) -> bool {
         let state = self.state.try_lock_to_run(Duration::ZERO);
         state.is_none_or(|state| !state.loans.is_empty() || !state.readers.read_by_user.is_empty())

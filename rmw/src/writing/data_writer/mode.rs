@@ -1,5 +1,5 @@
-//! The extensions that change how a data writer sends. They need different QoS profiles, or refuse each other, so a
-//! data writer has at most one.
+//! The modes of a data writer: stream, work queue or journal. They exclude each other, so a data writer has at most
+//! one. This file has their state, and what they and keys add to a commit.
 
 use shoal_registry::{HotCell, SampleKind};
 use shoal_shm::work_cell::Table;
@@ -14,8 +14,7 @@ use crate::writing::sample::{Prepared, Scratch};
 #[repr(u8)]
 pub(super) enum Mode {
     Plain,
-    /// The samples are the chunks of a stream with flow control: only a bounded number (the window) may be
-    /// unconsumed.
+    /// The samples are the chunks of a stream with flow control: at most a window of them may be unconsumed.
     Stream(Flow),
     /// The samples are the items of a work queue, each for one consumer. The table records which items are claimed or
     /// acknowledged.
@@ -29,8 +28,8 @@ pub(super) enum Mode {
 pub(super) struct ModeRules {
     /// The most samples that stay for a reader, however deep the reader's queue is.
     pub(super) max_unread: u32,
-    /// How many items of a work queue may be unacknowledged. So many stay, because an item that one consumer has read
-    /// may still pass to another consumer.
+    /// How many items of a work queue may be unacknowledged. The ring keeps that many, because an item that one
+    /// consumer has read may still pass to another consumer.
     pub(super) queue_window: Option<u64>,
     /// Readers find older samples on disk. So the ring keeps only a limited number of bytes, and a send does not wait
     /// for reliable KEEP_ALL readers.
@@ -121,9 +120,7 @@ impl Mode {
 pub(super) struct Flow {
     /// The most chunks that may be in flight (sent and not yet consumed).
     pub(super) window: u32,
-    /// The most chunks that ever were in flight.
     pub(super) peak: u64,
-    /// See [`Mode::wake_at`].
     pub(super) wake_at: Option<u64>,
     /// A consumer has joined.
     pub(super) joined: bool,
@@ -153,7 +150,7 @@ impl Journaled {
             Ok(undo) => undo,
             Err(error) => {
                 sample.abandon(memory.cache, memory.writer);
-                // Files that have expired may be what fills the disk.
+                // Remove expired files, which may be what has filled the disk.
                 self.journal.keep_bounds();
                 return Err(Error::Other(format!(
                     "the message was not sent, because its journal in {} cannot take it: {error}; make room there, or \

@@ -1,9 +1,9 @@
 //! How far a data writer's readers have read, and waiting until they have taken what was sent.
 //!
-//! Most readers send no acknowledgements until a data writer asks for them. The data writer asks with a bit in its
-//! registry cell, and moves the topic's change counter so that the readers scan again. From then on each reader keeps a
-//! table of acknowledgements, as reliable KEEP_ALL readers always do. One case needs no table: if a reader's unread
-//! bits for this data writer are clear, that reader has read everything.
+//! Most readers send no acknowledgements until a data writer requests them. The data writer sets a bit in its hot cell,
+//! and increments the topic's generation so that the readers scan again. From then on each reader keeps a table of
+//! acknowledgements, as reliable KEEP_ALL readers always do. A *drained* reader needs no table: its unread bits for
+//! this data writer are clear, so it has read everything.
 
 use std::time::{Duration, Instant};
 
@@ -56,10 +56,10 @@ impl DataWriter {
         let behind = readers.filter_map(|reader| {
             // Check a reliable KEEP_ALL reader even if it has taken everything: its user may not have reported the
             // samples as consumed.
-            let cell = registry
-                .graph()
-                .hot(reader.slot.index)
-                .filter(|cell| reader.lossless || !is_drained(cell, info.bit()))?;
+            let cell = registry.graph().hot(reader.slot.index)?;
+            if !reader.lossless && is_drained(cell, info.bit()) {
+                return None;
+            }
             let done = reader.done(&self.context, info).filter(|done| *done < head)?;
             Some((gid(reader.context_id, Kind::Subscription, cell.owner().1), done))
         });
@@ -107,8 +107,7 @@ impl DataWriter {
         let outcome = loop {
             self.wake_at_sequence(target.max(1))?;
             let parked = registry.park();
-            // This check comes after the wake-up request and the announcement that this thread will sleep, so a reader
-            // that acknowledges later finds both, and wakes this thread.
+            // Check after the request and the park, so that a reader that acknowledges later wakes this thread.
             if is_done()? {
                 break Outcome::Ready;
             }
@@ -148,7 +147,8 @@ impl DataWriter {
         self.context.check()?;
         let registry = self.context.registry();
         let state = &mut *self.state.lock();
-        if !std::mem::replace(&mut state.asks_progress, true) {
+        if !state.asks_progress {
+            state.asks_progress = true;
             registry.own(self.info.slot).request_progress();
             let head = state.writer.head();
             state.readers.refresh_after_commit(registry, &self.info, head);
@@ -157,8 +157,7 @@ impl DataWriter {
         Ok(())
     }
 
-    /// How far each reader is behind `target`. The caller holds the lock of the data writer, so the readers have been
-    /// told of every committed sample.
+    /// How far each reader is behind `target`. The caller holds the lock, so all commits have marked their readers.
     fn lags(&self, state: &mut WriterState, target: u64) -> Result<Vec<ReaderLag>> {
         let registry = self.context.registry();
         state.readers.refresh_if_changed(registry, &self.info);

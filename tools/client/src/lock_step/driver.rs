@@ -1,5 +1,9 @@
 //! The player's side of a lock-step run, in which one thread of the domain works at a time. After each message the
-//! player gives turns to one context after the other, until nothing is unread. That is one step.
+//! player gives turns to one context after the other, until nothing is unread. That is one step, which
+//! [`LockStep::settle`] runs. One pass over all contexts is a *round*.
+//!
+//! Each other context is a [`Member`]. An *input* is a subscription, service or client, and an *output* a publisher. An
+//! input that stays unread for too long is *ignored*: steps no longer wait for it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,13 +20,16 @@ use super::startup::Startup;
 use super::turn::{run_turn, StepTimer, MAX_GAP};
 use super::warnings::{Round, Warnings};
 
+/// The mask that wakes all threads of a context.
+const ALL_DOORBELLS: u16 = u16::MAX;
+
 /// The sleep between two attempts while no context takes its messages.
 const RETRY_DELAY: Duration = Duration::from_millis(1);
 
-/// How often the player checks all contexts, also those without messages.
+/// How often the player checks all contexts for deaths and for publishing outside their turns.
 const AUDIT_PERIOD: Duration = Duration::from_millis(100);
 
-/// How often the player checks the clocks and concerns of the nodes during a long run. It also does so at the end.
+/// How often the player checks the nodes for wall clocks and own threads during a run. It also does so at the end.
 const REVIEW_PERIOD: Duration = Duration::from_secs(1);
 
 /// A node that has ended during a run.
@@ -57,11 +64,11 @@ pub struct LockStep {
     members: Vec<Member>,
     losses: Losses,
     round: Round,
-    /// The value of the graph's change counter when `members` was read.
+    /// The graph's generation when `members` was read.
     generation: Option<u64>,
     /// When [`audit`](Self::audit) last ran. `None`: the first step has not begun.
     audited: Option<Instant>,
-    /// When the clocks and concerns of the nodes were last checked, or else when the first step ended.
+    /// When the nodes were last checked (see [`REVIEW_PERIOD`]), or else when the first step ended.
     reviewed: Option<Instant>,
     warnings: Warnings,
     ended: Vec<EndedNode>,
@@ -78,6 +85,7 @@ impl LockStep {
         // End the run of a killed player first. Otherwise its contexts would take this lock as a sign that their player
         // lives.
         registry.turns().end_lock_step(&lock);
+        // The clock gives each run its own ID.
         let run = (Deadline::now().nanos() >> 10) as u32;
         Ok(LockStep {
             context: context.clone(),
@@ -98,7 +106,7 @@ impl LockStep {
     /// Waits until all nodes of [`StepOptions::wait_for`] spin, in a run without a clock.
     ///
     /// # Errors
-    /// The timeout is over, or `is_stopped` has returned true.
+    /// The timeout has expired, or `is_stopped` has returned true.
     pub fn wait_for_nodes(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         self.wait_for_nodes_with_clock(is_stopped, &mut |_| {})
     }
@@ -159,16 +167,16 @@ impl LockStep {
     pub fn settle(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         let timer = &mut StepTimer::new(self.options.timeout, is_stopped);
         if self.audited.is_none() {
-            // A process that was killed before the first step has not changed the graph's counter, and is no member.
+            // Force a rescan: a process that was killed before the first step has not changed the graph's generation.
             self.generation = None;
             self.read_graph()?;
         }
+        // Ignored inputs get one chance in each step, in its first round.
         let mut with_ignored = true;
         loop {
             self.admit_newcomers(timer)?;
             while self.run_round(std::mem::take(&mut with_ignored), timer)? {}
-            // The player reads the graph only when nothing is unread. So the moment at which a tool joins the domain
-            // cannot change the order of turns.
+            // Read the graph only when nothing is unread, so that a tool that joins cannot change the order of turns.
             if !self.read_graph()? {
                 break;
             }
@@ -176,7 +184,7 @@ impl LockStep {
             // turn. So give a turn to each context that takes part.
             for index in 0..self.members.len() {
                 if self.members[index].takes_part() {
-                    self.give_turn(index, u16::MAX, timer)?;
+                    self.give_turn(index, ALL_DOORBELLS, timer)?;
                 }
             }
         }
@@ -196,7 +204,7 @@ impl LockStep {
         Ok(())
     }
 
-    /// As [`settle`](Self::settle). Also checks that all nodes have lived up to here, and warns of unfinished work.
+    /// As [`settle`](Self::settle). Also checks that all nodes are still alive, and warns of unfinished work.
     ///
     /// # Errors
     /// As [`settle`](Self::settle).
@@ -211,7 +219,7 @@ impl LockStep {
             };
             if member.is_application() {
                 cell.ask_for_inspection(last.next());
-                self.give_turn(index, u16::MAX, timer)?;
+                self.give_turn(index, ALL_DOORBELLS, timer)?;
             }
         }
         self.settle(is_stopped)?;
@@ -231,7 +239,7 @@ impl LockStep {
         self.members.iter().filter(takes_part).map(Member::name).collect()
     }
 
-    /// The nodes that take part, but whose release does not report their threads and wall timers.
+    /// The nodes that take part, but whose rmw_shoal is too old to report their threads and wall timers.
     pub fn unchecked(&self) -> Vec<String> {
         let applications = self.members.iter().filter(|member| member.takes_part() && member.is_application());
         applications.filter(|member| member.concerns(self.context.registry()).is_none()).map(Member::name).collect()
@@ -297,7 +305,7 @@ impl LockStep {
                 self.warnings
                     .add(format!("two processes have the node {name}, so their order may differ between runs"));
             }
-            self.give_turn(index, u16::MAX, timer)?;
+            self.give_turn(index, ALL_DOORBELLS, timer)?;
         }
         Ok(())
     }
@@ -305,10 +313,11 @@ impl LockStep {
     /// Gives one turn to each context that has unread messages. False: no context had any.
     fn run_round(&mut self, with_ignored: bool, timer: &mut StepTimer<'_>) -> Result<bool> {
         let registry = self.context.registry().clone();
-        let (mut has_given, mut is_stuck) = (false, true);
+        let mut has_given = false;
+        let mut is_stuck = true;
         for index in 0..self.members.len() {
             let member = &self.members[index];
-            let doorbells = member.last_turn.map_or(0, |_| member.doorbells_due(&registry, with_ignored));
+            let doorbells = if member.takes_part() { member.doorbells_due(&registry, with_ignored) } else { 0 };
             if doorbells != 0 {
                 self.give_turn(index, doorbells, timer)?;
                 has_given = true;
@@ -326,7 +335,8 @@ impl LockStep {
     fn wait_for_unread(&mut self) {
         let before = Instant::now();
         std::thread::sleep(RETRY_DELAY);
-        let (slept, mut warnings) = (before.elapsed().min(MAX_GAP), Vec::new());
+        let slept = before.elapsed().min(MAX_GAP);
+        let mut warnings = Vec::new();
         for member in &mut self.members {
             let is_idle = member.last_turn.is_some_and(|(_, end)| end == TurnEnd::Idle);
             let left = member.inputs.iter_mut().filter(|input| input.was_left_unread);
@@ -366,7 +376,7 @@ impl LockStep {
         Ok(())
     }
 
-    /// Warns of the publishers of a context that have published to the run since the context's last turn.
+    /// Warns if a context has published outside its turns, on a topic that a participant subscribes to.
     fn check_outputs(&mut self, index: usize) {
         for at in 0..self.members[index].outputs.len() {
             if !self.members[index].outputs[at].update_head(self.context.registry()) || self.audited.is_none() {

@@ -22,7 +22,7 @@ pub enum StepError {
          sends only the /clock of --clock; provide the rest in another way, or run the node under `shoal sim`"
     )]
     WaitsFor(String, String, Duration),
-    /// This node had the turn when this time was over.
+    /// This node still had the turn when this timeout expired.
     #[error(
         "{0} has not finished a step within {1:?}; give a longer --step-timeout, or name it with --leave-out. Simulated \
          time stands still during a step, so a callback must not poll the clock, as a tf2 lookup with a timeout does; \

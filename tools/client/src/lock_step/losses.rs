@@ -1,7 +1,7 @@
 //! Finds the messages that the nodes of a lock-step run have not received.
 //!
-//! A subscription, service or client counts what it misses when it takes. A step ends only when all have taken, so the
-//! player finds the losses of a step at its end.
+//! An *input* (a subscription, service or client) counts what it has missed when it takes. A step ends only when all
+//! inputs have taken their messages, so the player compares the counts at the end of each step.
 
 use std::collections::HashMap;
 
@@ -25,11 +25,11 @@ pub(super) struct Loss {
 /// What an input has not received since it was created.
 #[derive(Clone, Copy, Default)]
 struct Counts {
-    /// For any reason. This count wraps around.
+    /// All messages that were not received, for any reason. This count wraps around.
     missed: u32,
-    /// Although the input would have kept them.
+    /// The messages that were not received although the input's QoS would have kept them.
     lost: u64,
-    /// An executor has waited for the input, so the input keeps all messages.
+    /// An executor has waited for the input. In a lock-step run, that makes the input keep all messages.
     keeps_all: bool,
 }
 
@@ -38,8 +38,7 @@ struct Counts {
 pub(super) struct Losses(HashMap<u64, HashMap<SlotId, Counts>>);
 
 impl Losses {
-    /// The losses since the last call. In its first step a context counts what it missed before the run, so that step
-    /// is left out.
+    /// The losses since the last call. A context's first step is skipped, as it includes losses from before the run.
     pub(super) fn of_step(&mut self, context: &Context, members: &[Member]) -> Vec<Loss> {
         let mut losses = Vec::new();
         for member in members.iter().filter(|member| member.last_turn.is_some()) {

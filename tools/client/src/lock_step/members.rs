@@ -1,4 +1,5 @@
-//! The other contexts of a domain, as the player of a lock-step run sees them.
+//! The other contexts of a domain (*members*), as the player of a lock-step run sees them: their inputs and outputs,
+//! whether they take part, and which of their threads have messages to handle.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -18,7 +19,7 @@ pub(super) const CLOCK: &str = "/clock";
 /// not count for the order of contexts.
 const TF_LISTENER: &str = "transform_listener_impl_";
 
-/// Topics that every node publishes, at moments that no result depends on.
+/// Topics that every node publishes. No result depends on their timing.
 const BUILTIN_TOPICS: [&str; 2] = ["/rosout", "/parameter_events"];
 
 /// How long the player waits for an idle context to take its unread messages. A loop around `spin_some` takes them
@@ -33,7 +34,7 @@ pub(super) struct Input {
     pub(super) node: String,
     /// The input still had messages at the end of its context's last turn.
     pub(super) was_left_unread: bool,
-    /// How long the steps have waited for the input's messages while its context had nothing to do.
+    /// How long the player has waited for the input's messages to be taken while its context was idle.
     pub(super) unread_for: Duration,
     /// A thread had waited for the input by the end of the last step.
     pub(super) was_awaited: bool,
@@ -74,7 +75,7 @@ impl Input {
         self.has_unread(registry) && self.is_awaited(registry)
     }
 
-    /// Whether the steps have stopped waiting for this input's messages. That lasts until a thread has taken them.
+    /// Whether the player has stopped waiting for this input's messages. That lasts until a thread has taken them.
     pub(super) fn is_ignored(&self) -> bool {
         self.unread_for >= UNREAD_TIMEOUT
     }
@@ -105,7 +106,6 @@ impl Output {
     }
 }
 
-/// Another context.
 #[derive(Default)]
 pub(super) struct Member {
     pub(super) index: u16,
@@ -119,7 +119,7 @@ pub(super) struct Member {
     pub(super) is_left_out: bool,
     /// The context only watches, as `shoal record --passive` does.
     is_passive: bool,
-    /// The user has named one of its nodes, and that node has begun to spin.
+    /// One of its nodes is in `--wait-for`, and has begun to spin.
     pub(super) is_named: bool,
     pub(super) has_finished_a_step: bool,
     pub(super) inputs: Vec<Input>,
@@ -187,7 +187,7 @@ impl Member {
         self.last_turn.is_some()
     }
 
-    /// Whether the end of this context is an error.
+    /// Whether it is an error if this context exits.
     pub(super) fn is_needed(&self) -> bool {
         self.takes_part() || self.is_named
     }
@@ -197,8 +197,8 @@ impl Member {
         self.nodes.iter().any(|node| patterns.iter().any(|pattern| matches(pattern, node)))
     }
 
-    /// Whether the context has nodes of a ROS client library that use topics. Those may have timers and a clock. That
-    /// leaves out `shoal record` and the node of `ros2 launch`, whose threads do not affect a result.
+    /// Whether the context has nodes of a ROS client library that use topics, and so may have timers and a clock. This
+    /// excludes `shoal record` and the node of `ros2 launch`, whose threads do not affect a result.
     pub(super) fn is_application(&self) -> bool {
         let is_parameter_service =
             |input: &Input| input.kind == Kind::Service && input.name.ends_with("/get_parameters");
@@ -207,7 +207,8 @@ impl Member {
         has_library && uses_topics
     }
 
-    /// What the context has reported in this run. `None`: it has had no turn, or its release does not report.
+    /// The threats to repeatability, such as wall timers, that the context has reported in this run. `None`: it has had
+    /// no turn, or its rmw_shoal is too old to report them.
     pub(super) fn concerns(&self, registry: &Registry) -> Option<Concerns> {
         registry.turns().report_cell(self.index)?.concerns(self.last_turn?.0)
     }
@@ -255,8 +256,8 @@ impl Member {
         self.last_turn.is_none() && !self.is_left_out && waits()
     }
 
-    /// Whether the context has a node of this name whose executor spins. The services of a node show that best: rclcpp
-    /// waits for `/clock` in a thread of its own, which starts before the node's constructor has ended.
+    /// Whether the context has a node of this name whose executor spins. Waiting for a service is the best sign,
+    /// because rclcpp waits for `/clock` in a separate thread, which starts before the node's constructor has returned.
     pub(super) fn spins(&self, registry: &Registry, pattern: &str) -> bool {
         let inputs = || self.inputs.iter().filter(|input| matches(pattern, &input.node));
         let is_spun = |input: &Input| input.is_awaited(registry);

@@ -1,9 +1,9 @@
 //! The wait for the nodes that the user has named, before the first step. All nodes run freely during it.
 //!
-//! Some nodes spin only once their clock has started. They look like a node whose constructor is still
-//! running, because rclcpp waits for `/clock` in a thread of its own from the start. Such a node must not get the clock
-//! early: the phase of its timers would depend on whether it has created them by then. So the clock starts early only
-//! when the start-up has stalled.
+//! Some nodes spin only once their clock has started. From outside they look like a node whose constructor is still
+//! running, because rclcpp waits for `/clock` in a separate thread from the start. A node that is still being
+//! constructed must not get the clock: the phase of its timers would depend on whether it has created them by then. The
+//! player therefore starts the clock early only when the start-up has stalled.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use shoal_registry::Registry;
 use super::error::StepError;
 use super::members::{has_published, Member, CLOCK};
 
-/// How long the missing nodes create no endpoint before the clock starts early.
+/// The start-up has stalled if the missing nodes have created no endpoint for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Startup {

@@ -32,9 +32,10 @@ impl<'a> StepTimer<'a> {
         self.spent
     }
 
-    /// Fails with `error` after the timeout.
+    /// Adds the time since the last call. Fails with `error` after the timeout, or if the caller has asked to stop.
     pub(super) fn check(&mut self, error: impl FnOnce(Duration) -> StepError) -> Result<()> {
-        self.spent += std::mem::replace(&mut self.counted, Instant::now()).elapsed().min(MAX_GAP);
+        let last_check = std::mem::replace(&mut self.counted, Instant::now());
+        self.spent += last_check.elapsed().min(MAX_GAP);
         match self.timeout {
             _ if (self.is_stopped)() => Err(StepError::Stopped),
             Some(timeout) if self.spent > timeout => Err(error(timeout)),
@@ -57,6 +58,7 @@ pub(super) fn run_turn(
     // If a blocked thread has left messages unread, wake all threads of the context: another one has to finish the
     // turn.
     registry.waker().wake_mask(member.index, if member.blocked_input().is_some() { u16::MAX } else { doorbells });
+    // Spin briefly before the first sleep.
     let mut slow_wait = SlowWait::for_turn();
     slow_wait.poll(None, || cell.end_of(turn).is_some());
     loop {

@@ -1,4 +1,4 @@
-//! The warnings on why the result of a run may be wrong, or may differ from that of the next run.
+//! Warnings that the result of a lock-step run may be wrong, or may differ from that of the next run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::members::{has_published, Member, Output, CLOCK};
 /// The advice for everything that a middleware cannot control.
 const USE_SIM: &str = "`shoal sim` controls that, and lock-step does not";
 
-/// What each concern means, after the name of the node.
+/// The warning for each problem that a context reports about itself. The text follows the name of the node.
 const CONCERNS: [(Concern, &str); 4] = [
     (
         Concern::SleepsInTurn,
@@ -43,8 +43,8 @@ pub(super) struct Warnings {
     given: BTreeSet<String>,
     /// A node has published to the run outside the steps, as a node with a heartbeat does.
     has_output_outside_steps: bool,
-    /// The warnings of long rounds, which are given only with such a node. Without one, slow callbacks are common and
-    /// harmless, and a busy computer must not make a test fail that allows no warnings.
+    /// Warnings about long [rounds](Round), given only if `has_output_outside_steps`. Without heartbeats, slow
+    /// callbacks are common and harmless, and a busy computer must not fail a test that allows no warnings.
     long_rounds: BTreeSet<String>,
 }
 
@@ -105,7 +105,7 @@ impl Warnings {
         }
     }
 
-    /// A helper node without publishers needs no clock, if another node of its process has one.
+    /// Warns of nodes on the wall clock. A helper node without publishers is exempt if its process has `/clock`.
     fn check_sim_time(&mut self, member: &Member) {
         let clocked: Vec<_> =
             member.inputs.iter().filter(|input| input.name == CLOCK).map(|input| &input.node).collect();
@@ -181,8 +181,8 @@ impl Round {
         }
     }
 
-    /// Ends the round. If it took a second or more, returns the context with the longest turn, and the seconds. These
-    /// are rounded down to a power of two, so that a node that is always slow causes few different warnings.
+    /// Ends the round. If it took a second or more, returns the context with the longest turn, and the round's seconds.
+    /// These are rounded down to a power of two, so that a node that is always slow causes few different warnings.
     fn end(&mut self) -> Option<(u64, u64)> {
         let Round { total, slowest, .. } = std::mem::take(self);
         Some((slowest, 1 << total.as_secs().checked_ilog2()?))

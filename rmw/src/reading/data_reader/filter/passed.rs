@@ -1,4 +1,7 @@
 //! The queue of the samples that have passed a filter. KEEP_LAST applies to this queue.
+//!
+//! A queued sample normally stays in its publisher's ring. If it would keep the ring from freeing a later, rejected
+//! sample, the queue *saves* it: it makes a private copy, and releases the original.
 
 use std::collections::VecDeque;
 
@@ -11,7 +14,7 @@ use crate::reading::data_reader::samples::Samples;
 use crate::reading::data_reader::sources::{SourceId, Sources};
 use crate::values::messages::Incoming;
 
-/// A queue with this many bytes of copies leaves further samples with their publishers.
+/// Once the saved copies have this many bytes, further samples stay with their publishers.
 const MAX_COPIED_BYTES: usize = 256 << 20;
 
 /// A sample that has passed.
@@ -22,8 +25,8 @@ pub(super) struct Passed {
     pub(super) sent_at: u64,
     /// The sample passed an earlier filter, so the current filter has to decide again.
     pub(super) is_stale: bool,
-    /// The key, if the source is read by key: `Some(None)` while the key is unknown. The depth counts for each key, and
-    /// for all sources without keys together.
+    /// `None`: the source has no keys. `Some(None)`: its publisher has yet to store the key. The depth applies to each
+    /// key, and to all sources without keys together.
     key: Option<Option<Key>>,
     copy: Option<Box<(SlotMeta, Vec<u8>)>>,
 }
@@ -40,7 +43,7 @@ impl Passed {
 #[derive(Default)]
 pub(super) struct PassedQueue {
     samples: VecDeque<Passed>,
-    /// The publishers need not keep so many of the oldest samples.
+    /// How many of the oldest samples are saved.
     saved: usize,
     copied_bytes: usize,
     /// A rejected sample follows a sample of its source that is not saved.
@@ -88,6 +91,7 @@ impl PassedQueue {
         for (source, sequence) in std::mem::take(&mut self.unkeyed) {
             let position = self.samples.iter().rposition(|it| it.source == source && it.sequence == sequence);
             let (Some(position), Some(index)) = (position, sources.find(source)) else { continue };
+            // A publisher stores the key before it sends the next sample, so only its newest sample can still get one.
             let may_come = sources.head(&sources[index]) == Some(sequence);
             let key = keyed::key_of(sources, samples, &sources[index], sequence);
             if key.is_some() {
@@ -128,7 +132,9 @@ impl PassedQueue {
     pub(super) fn remove(&mut self, position: usize, sources: &mut Sources, fate: Fate) {
         let Some(Passed { source, copy, .. }) = self.samples.remove(position) else { return };
         self.copied_bytes -= copy.map_or(0, |copy| copy.1.len());
-        self.saved -= usize::from(position < self.saved);
+        if position < self.saved {
+            self.saved -= 1;
+        }
         self.must_save &= self.saved < self.samples.len();
         let first_from = |start| self.samples.range(start..).find(|it| it.source == source).map(|it| it.sequence);
         sources.dequeue(source, first_from(0), first_from(self.saved), fate);
@@ -142,7 +148,7 @@ impl PassedQueue {
         }
     }
 
-    /// Copies the samples that are not saved, if they keep a rejected sample in a ring.
+    /// Saves all unsaved samples, if one of them pins a rejected sample in its ring.
     pub(super) fn save(&mut self, sources: &mut Sources, samples: &mut Samples) {
         let is_full = self.copied_bytes >= MAX_COPIED_BYTES || (self.len() > sources.window.depth && !sources.has_keys);
         // The publisher has to keep a sample until its key is known.

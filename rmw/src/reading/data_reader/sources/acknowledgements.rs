@@ -16,13 +16,13 @@ pub(super) struct Acknowledgements {
     /// The table lists the current sources. Replacing the table takes the lock of the context's allocator, so most
     /// scans must not do that.
     is_current: bool,
-    /// What the table's second entry for each source says, if it has one.
+    /// What the table's second entry for each source means. `None`: each source has only one entry.
     arrival: Option<Arrival>,
     /// The shared memory of the table.
     cache: Cache,
 }
 
-/// How far a data writer need not keep its samples for a reader, although the user has not taken them.
+/// Why a data writer may drop samples that the user has not taken. The second entry has the last such sample.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Arrival {
     /// The reader is a relay, and the samples have arrived on the other computer.
@@ -67,7 +67,10 @@ impl Acknowledgements {
 
     /// Works like [`enable`](Self::enable), for a table with two entries for each source.
     pub(super) fn enable_with(&mut self, arrival: Arrival) {
-        self.is_current &= self.arrival.replace(arrival).is_some();
+        if self.arrival.is_none() {
+            self.is_current = false;
+        }
+        self.arrival = Some(arrival);
         self.enable();
     }
 

@@ -6,10 +6,9 @@ use shoal_shm::unread;
 
 pub(crate) const ALL_CLASSES: u64 = u64::MAX;
 
-/// The methods get the reader's own cell.
+/// A private copy of the reader's `draining` word. The methods update both; `own` is the reader's hot cell.
 #[derive(Default)]
 pub(super) struct ActiveClasses {
-    /// One bit for each class.
     mask: u64,
     activations: u64,
 }
@@ -20,7 +19,7 @@ impl ActiveClasses {
         self.mask
     }
 
-    /// A count that rises whenever the reader may have learned of new samples.
+    /// A counter that is incremented whenever the reader may have learned of new samples.
     pub(super) fn activations(&self) -> u64 {
         self.activations
     }

@@ -14,9 +14,9 @@ use crate::reading::data_reader::setup::ReaderSetup;
 pub(crate) struct SampleCounts {
     setup: Arc<ReaderSetup>,
     fates: Fates,
-    /// A data writer was dropped with unread samples, and no event of a stream has reported that yet.
+    /// A data writer's memory was freed with unread samples, and no stream event has reported that yet.
     pub(crate) has_cut_stream: Cell<bool>,
-    /// How many of the lost samples were dropped with their ended data writers.
+    /// How many samples were lost because their data writers had been destroyed, and their memory was freed.
     pub(crate) lost_of_ended: u64,
 }
 
@@ -29,7 +29,7 @@ impl SampleCounts {
         &self.fates
     }
 
-    /// Moving a watermark calls this. Call it only for samples that no watermark passes, such as items of work queues.
+    /// Moving a watermark already calls this. Call it directly only for other samples, such as work items.
     #[inline(always)]
     pub(crate) fn add(&mut self, count: u64, fate: Fate) {
         self.fates.add(count, fate, &self.setup);
@@ -60,8 +60,9 @@ impl SampleCounts {
         }
     }
 
-    /// Counts the samples of the ended data writers that were dropped since the last call. Any of them may have been
-    /// among the newest, but not more than the depth. Returns whether there were any: it has then searched for keys.
+    /// Counts the unread samples of destroyed data writers whose memory was freed since the last call. With KEEP_LAST,
+    /// at most `depth` of them are lost and the rest are replaced. Returns whether there were any; if so, this has also
+    /// updated the sources' `is_keyed` flags.
     #[cold]
     pub(super) fn count_dropped(&mut self, list: &mut SourceList, window: &Window) -> bool {
         let count = self.setup.context.registry().own(self.setup.slot).take_dropped(|notice| {
@@ -85,7 +86,7 @@ impl SampleCounts {
         true
     }
 
-    /// Counts the messages that the bridges' data writers in these classes have lost since the last call.
+    /// Counts the remote messages that the proxies in these classes have reported as lost since the last call.
     #[cold]
     #[inline(never)]
     pub(super) fn count_lost_on_the_way(&mut self, list: &mut SourceList, classes: u64) {
@@ -97,13 +98,16 @@ impl SampleCounts {
     }
 
     fn count_losses_of_proxy(&mut self, source: &mut Source) {
-        let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
-        let Some(record) = slot.and_then(|slot| self.setup.context.registry().graph().record(slot)) else { return };
+        let Some(slot) = source.id.slot() else { return };
+        if !source.is_remote || !source.is_reading() {
+            return;
+        }
+        let Some(record) = self.setup.context.registry().graph().record(slot) else { return };
         let new = source.remote_losses.take_new(record, &self.setup);
         self.add(new, Fate::Lost(LossCause::OnTheWay));
     }
 
-    /// Counts what a best-effort reader has missed before an early copy, unless the proxy has counted that.
+    /// Counts the gap before a remote message that a best-effort reader got out of order, unless the proxy has.
     pub(super) fn count_gap(&mut self, source: &mut Source, between: MessageGap) {
         self.count_losses_of_proxy(source);
         self.add(source.remote_losses.on_message(between), Fate::Lost(LossCause::OnTheWay));

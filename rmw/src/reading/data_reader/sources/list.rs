@@ -15,7 +15,7 @@ use crate::values::clock::mono_ns;
 
 const CLASSES: usize = u64::BITS as usize;
 
-/// What the data writers that a scan has found ask of the reader.
+/// What a scan has found: a new data writer, one that requests acknowledgements, or one with a journal.
 #[derive(Default)]
 pub(crate) struct ScanResult {
     pub(super) has_new: bool,
@@ -45,7 +45,7 @@ impl SourceList {
         self.class_starts[class] as usize..self.class_starts[class + 1] as usize
     }
 
-    /// The index of a source. It does not find those that a scan is still adding.
+    /// The index of a source. Sources that a scan in progress has appended are not found yet.
     pub(crate) fn find(&self, id: SourceId) -> Option<usize> {
         let known = &self.sorted[..self.class_starts[CLASSES] as usize];
         let index = known.binary_search_by_key(&id.order(), |source| source.id.order()).ok()?;
@@ -56,7 +56,7 @@ impl SourceList {
         self.sorted.capacity()
     }
 
-    /// Adds a source at its place, and returns its index.
+    /// Inserts a source in sorted order, and returns its index.
     pub(super) fn insert(&mut self, source: Source) -> usize {
         let index = self.sorted.partition_point(|other| other.id.order() < source.id.order());
         self.sorted.insert(index, source);
@@ -99,7 +99,7 @@ impl SourceList {
         self.registry.graph().key_table(source.id.slot()?)
     }
 
-    /// Records which data writers have keys. A data writer may get them after the reader has found it.
+    /// Records which data writers have keys. A data writer may enable keys after the reader has found it.
     pub(super) fn find_keyed(&mut self) {
         for source in &mut self.sorted {
             let cell = source.id.slot().and_then(|slot| self.registry.graph().hot(slot.index));
@@ -135,16 +135,20 @@ impl SourceList {
             ALL_CLASSES => registry.graph().for_each_matching(setup.data_writers, topic, match_key, visit),
             some => registry.graph().for_each_in_classes(some, setup.data_writers, topic, match_key, visit),
         }
-        if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| result.has_new) {
-            dropped.record_found(mono_ns());
+        if result.has_new {
+            if let Some(dropped) = registry.own(setup.slot).dropped() {
+                dropped.record_found(mono_ns());
+            }
         }
         result
     }
 
-    /// The second half of a scan, which [updates](Self::update) the list. Returns whether it has removed a source.
+    /// The second half of a scan: removes the data writers of `classes` that were not found, unless a filter still has
+    /// queued samples of them. Returns whether it has removed any.
     pub(super) fn remove_unfound(&mut self, classes: u64, on_gone: impl FnOnce(&[Source], &[Source])) -> bool {
         let stays = |Source { id, is_found, waiting, .. }: &mut Source| {
-            std::mem::take(is_found) || 1 << id.class() & classes == 0 || id.slot().is_none() || waiting.is_some()
+            let is_scanned = (1 << id.class()) & classes != 0 && id.slot().is_some();
+            std::mem::take(is_found) || !is_scanned || waiting.is_some()
         };
         let before = self.sorted.len();
         self.update(stays, on_gone);

@@ -24,7 +24,7 @@ impl SourceId {
         }
     }
 
-    /// The number of the source's bit in the unread mask.
+    /// The number of the source's bit in the unread mask. Journals have no slot, and use the last bit.
     pub(super) fn class(self) -> u32 {
         self.slot().map_or(63, |slot| slot.index % 64)
     }
@@ -76,8 +76,8 @@ pub(crate) enum SendTime {
     At(u64),
 }
 
-/// The state in which the reader has checked whether a source's next sample is replaced by newer ones of its key. The
-/// result holds while this state lasts, because a data writer sets its mark after it has updated its table of keys.
+/// The state at the last check whether newer samples of its key have replaced a source's next sample. The result is
+/// valid until this state changes, because a data writer sets its mark after it has updated its key table.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct KeyCheck {
     /// The count of `Sources::activations`.
@@ -105,11 +105,11 @@ pub(crate) struct Source {
     pub(crate) latched: Option<u32>,
     /// The data writer has a table with the newest samples of each key.
     pub(crate) is_keyed: bool,
-    /// The reader chooses the history by key too, and not only the samples after `bound`.
+    /// The depth applies to each key for the history too, and not only for live samples.
     pub(crate) has_key_history: bool,
     pub(crate) key_check: Cell<Option<KeyCheck>>,
     pub(crate) status: SourceStatus,
-    /// The reader has exceeded its bounds, and has gone on only because its user may not know of shedding.
+    /// The reader has exceeded its bounds, but keeps reading because its user might not be able to rejoin.
     pub(crate) has_deferred_shedding: bool,
     pub(crate) journal: JournalLink,
     /// The watermark with which the reader began.
@@ -126,9 +126,9 @@ pub(crate) struct Source {
     pub(super) watermark: u64,
     /// The last sample that was counted as arrived, for the user's callback.
     pub(super) counted: u64,
-    /// The oldest sample that has passed the filter and was not taken yet.
+    /// The oldest sample that is waiting in the filter's queue: it has passed, and was not taken yet.
     pub(super) waiting: Option<u64>,
-    /// How many [copies](crate::reading::data_reader::relayed) the reader has skipped since a sample began to wait.
+    /// How many [duplicates](crate::reading::data_reader::relayed) were skipped since `waiting` was set.
     pub(crate) skipped_copies: u64,
     /// The oldest waiting sample that the data writer has to keep, because the reader has no copy.
     pub(super) unsaved: Option<u64>,
@@ -141,7 +141,7 @@ pub(crate) struct Source {
     /// Only for a relay, which represents a subscription on another computer: the last sample of the ring that has
     /// arrived on that computer. `watermark` is the last sample that the subscription there has taken.
     pub(super) arrived: u64,
-    /// Only for a relay: the newest sample of which its user knows. The user counts the samples up to it that are gone.
+    /// Only for a relay: the newest head that was reported to its user, who counts any losses up to that sample.
     pub(crate) reported: Cell<u64>,
     /// The current scan has found the source in the registry.
     pub(super) is_found: bool,
@@ -245,6 +245,7 @@ impl Source {
         self.released_before(self.unsaved)
     }
 
+    /// The last sample of the ring that the reader can release: at most the watermark, and before `needed` and `held`.
     fn released_before(&self, needed: Option<u64>) -> u64 {
         if matches!(self.status, SourceStatus::Shed | SourceStatus::Forgotten) {
             return u64::MAX;

@@ -17,8 +17,8 @@ pub(crate) enum Overflow {
     ReadJournal,
     /// The reader skips nothing silently. Its bounds disconnect it from the source instead, and the user gets an event.
     Shed,
-    /// The configuration file asks for [`Shed`](Self::Shed), but the user may never join the source again. So the
-    /// reader defers the shedding, counts what it skips as lost, and goes on.
+    /// The configuration file requests [`Shed`](Self::Shed), but the program might never rejoin the source. The reader
+    /// therefore defers the shedding: it counts what it skips as lost, and keeps reading.
     Lose,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct Window {
     /// How many unread samples the reader keeps, of all sources together.
     pub(crate) depth: u64,
     pub(crate) overflow: Overflow,
-    /// The reader filters every sample that its data writers have, whatever the size.
+    /// The reader has a filter, and filters every sample that its data writers still have, regardless of `size`.
     pub(crate) filters_all: bool,
     /// The user has limited how far the reader may lag.
     pub(crate) is_bounded: bool,
@@ -77,8 +77,8 @@ impl Window {
         self.overflow == Overflow::ReadJournal && source.journal_id().is_some()
     }
 
-    /// The watermarks of a keyed source at which the reader chooses the next sample by key. A reader that wants every
-    /// sample, or that has bounds, does so only for the history that the data writer's ring no longer has.
+    /// The range of watermarks in which the reader chooses a keyed source's next sample by key. A reader that wants
+    /// every sample, or has bounds, does so only for the old history that the data writer's ring no longer has.
     pub(crate) fn key_range(&self, source: &Source) -> Range<u64> {
         let start = if source.has_key_history { 0 } else { source.bound };
         if self.is_bounded || self.size >= KEEP_ALL_DEPTH.into() {
@@ -87,8 +87,8 @@ impl Window {
         start..u64::MAX
     }
 
-    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, unless bounds replace that. A
-    /// request is always lost, because its client waits for the response.
+    /// The fate of a sample for which there is no room. With KEEP_ALL it is lost, unless the user has set bounds that
+    /// skip. A request is always lost, because its client waits for the response.
     pub(crate) fn fate_of_surplus(&self) -> Fate {
         if self.overflow == Overflow::Lose {
             return Fate::Lost(LossCause::Bounds);
