@@ -16,8 +16,8 @@ use std::collections::HashMap;
 use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
+use super::duplicates::{Copies, DuplicateFilter};
 use super::fate::{Fate, LossCause};
-use super::relayed::{Copies, DuplicateFilter};
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};

@@ -12,7 +12,7 @@
 
 mod acknowledgements;
 mod classes;
-mod counts;
+mod fate_counts;
 mod list;
 mod source;
 mod window;
@@ -29,7 +29,7 @@ use super::remote_losses::MessageGap;
 use super::setup::ReaderSetup;
 use acknowledgements::{Acknowledgements, Arrival};
 use classes::ActiveClasses;
-use counts::SampleCounts;
+use fate_counts::SampleCounts;
 use list::{ScanResult, SourceList};
 use window::Window;
 
@@ -148,7 +148,7 @@ impl Sources {
         self.list.find_keyed();
     }
 
-    /// Whether [duplicates from a bridge](super::relayed) have to be discounted before the window is applied. Not for a
+    /// Whether [duplicates from a bridge](super::duplicates) have to be discounted before the window is applied. Not for a
     /// filter or keys, which have their own limits; not if the reader would be shed, which only its bounds decide; and
     /// not for a KEEP_ALL queue, which is too long to search.
     pub(super) fn may_have_copies(&self, source: &Source) -> bool {

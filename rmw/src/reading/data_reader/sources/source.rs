@@ -128,7 +128,7 @@ pub(crate) struct Source {
     pub(super) counted: u64,
     /// The oldest sample that is waiting in the filter's queue: it has passed, and was not taken yet.
     pub(super) waiting: Option<u64>,
-    /// How many [duplicates](crate::reading::data_reader::relayed) were skipped since `waiting` was set.
+    /// How many [duplicates](crate::reading::data_reader::duplicates) were skipped since `waiting` was set.
     pub(crate) skipped_copies: u64,
     /// The oldest waiting sample that the data writer has to keep, because the reader has no copy.
     pub(super) unsaved: Option<u64>,
