@@ -54,7 +54,7 @@ impl Service {
         let registered = register(node, EndpointSpec { kind: Kind::Service, name, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
         let setup = ReaderSetup {
-            data_writers: Kind::Client,
+            writer_kind: Kind::Client,
             start,
             depth: u32::MAX,
             depth_per_writer: unread_per_peer(&qos),

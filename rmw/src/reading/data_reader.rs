@@ -244,7 +244,7 @@ impl DataReader {
 
     #[cold]
     fn next_due_time_slow(&self) -> Option<u64> {
-        self.of_work(|_, work| work.next_lease_end).into_iter().chain(self.next_retry()).min()
+        self.with_work(|_, work| work.next_lease_end).into_iter().chain(self.next_retry()).min()
     }
 
     fn next_retry(&self) -> Option<u64> {
@@ -334,14 +334,14 @@ impl DataReader {
     #[inline]
     pub(crate) fn has_open_work(&self) -> bool {
         self.setup.shares_work.load(Ordering::Relaxed)
-            && self.of_work(|sources, _| (sources.active() != 0).then_some(())).is_some()
+            && self.with_work(|sources, _| (sources.active() != 0).then_some(())).is_some()
     }
 
     /// Reads the state of the work queues. After a shutdown this returns `None`: the expiry time of a claim would never
     /// be updated again, and would keep a waiting thread awake.
     #[cold]
     #[inline(never)]
-    fn of_work<R>(&self, f: impl FnOnce(&Sources, &Work) -> Option<R>) -> Option<R> {
+    fn with_work<R>(&self, f: impl FnOnce(&Sources, &Work) -> Option<R>) -> Option<R> {
         if !self.setup.shares_work.load(Ordering::Relaxed) || self.context().check().is_err() {
             return None;
         }

@@ -65,7 +65,7 @@ impl Countable for Inbox {
     fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
         let reader = &mut *self.reader.try_lock_for(COUNT_LOCK_TIMEOUT)?;
         let count = self.count_arrivals_of(reader);
-        Some((count, reader.refused))
+        Some((count, reader.is_count_incomplete))
     }
 
     fn total_if_idle(&self) -> Option<u64> {
@@ -79,7 +79,7 @@ impl Countable for Inbox {
     }
 
     fn next_due_time(&self) -> Option<u64> {
-        let recount = self.reader.lock().refused.then(mapping_retry_time);
+        let recount = self.reader.lock().is_count_incomplete.then(mapping_retry_time);
         recount.into_iter().chain(self.arrived.next_repetition()).min()
     }
 }
@@ -102,7 +102,7 @@ pub(crate) struct ResponseReader {
     /// A callback wants to know how many responses have arrived.
     counting: bool,
     /// The last count skipped some services, because their memory cannot be mapped now.
-    refused: bool,
+    is_count_incomplete: bool,
     arrived: Arc<ArrivalTotal>,
     losses: Arc<Losses>,
     /// How many contexts had left the domain at the last poll.
@@ -135,7 +135,7 @@ impl ResponseReader {
             buffer: None,
             last_received: 0,
             counting: false,
-            refused: false,
+            is_count_incomplete: false,
             arrived: Arc::default(),
             losses: Losses::new(context.registry(), client, context.loss_log()),
             departures: 0,
@@ -195,7 +195,7 @@ impl ResponseReader {
             self.scan_if_changed(registry);
         }
         if !unread::is_marked(hot.pending()) {
-            if self.refused {
+            if self.is_count_incomplete {
                 self.count(context);
             }
             return;
@@ -239,12 +239,12 @@ impl ResponseReader {
 
     /// Counts the responses that a take can find. A response of an inactive class counts when its mark arrives.
     fn count(&mut self, context: &Context) {
-        self.refused = false;
+        self.is_count_incomplete = false;
         for index in 0..self.services.len() {
             let KnownService { slot, watermark, counted, .. } = self.services[index];
             let head =
                 if self.active & class_bit(slot.id) == 0 { Ok(Some(watermark)) } else { self.head(context, index) };
-            self.refused |= head.is_err();
+            self.is_count_incomplete |= head.is_err();
             let Some(head) = head.ok().flatten().filter(|head| *head > counted) else { continue };
             self.services[index].counted = head;
             self.arrived.add(head - counted);

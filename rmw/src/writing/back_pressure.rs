@@ -105,7 +105,7 @@ impl BackPressure<'_> {
     #[cold]
     #[inline(never)]
     pub(crate) fn wait_for_bounded(&self, readers: &mut Readers) {
-        let held_back = |readers: &mut Readers| readers.held_back_by(self.context, self.info, self.head);
+        let held_back = |readers: &mut Readers| readers.awaited_sequence(self.context, self.info, self.head);
         if !readers.any_waited_for() || held_back(readers).is_none() {
             return;
         }

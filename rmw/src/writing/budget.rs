@@ -94,16 +94,16 @@ impl RingMemory<'_> {
         let bytes = size.min(u32::MAX as usize) as u64;
         // Dropping samples is useless for a sample that would not fit even then.
         if bytes <= self.budget.share() || self.would_fit_alone(bytes) {
-            self.admit(|_| bytes);
+            self.fit_into_share(|_| bytes);
         }
-        self.protect_from_holders(bytes);
+        self.update_copy_request(bytes);
         self.allocate(bytes, |writer, cache| writer.reserve_chunk(cache, size))
     }
 
     /// Gives a full ring a slot for the next sample.
     #[cold]
     pub(crate) fn grow_ring(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
-        self.admit(Writer::growth);
+        self.fit_into_share(Writer::growth);
         self.allocate(self.writer.growth(), |writer, cache| writer.make_room(cache, ring))?;
         self.offer_samples();
         Ok(())
@@ -143,8 +143,8 @@ impl RingMemory<'_> {
     /// Makes a sample visible to readers. Returns its sequence number.
     #[inline(always)]
     pub(crate) fn commit(&mut self, sample: Prepared<'_>, scratch: &Scratch, hot: &HotCell) -> error::Result<u64> {
-        let hold = &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk);
-        sample.commit(self.cache, self.writer, scratch, hot.head(), hot.ring(), hold)
+        let is_held = &mut |chunk| self.readers.is_held(self.context.registry(), self.info, chunk);
+        sample.commit(self.cache, self.writer, scratch, hot.head(), hot.ring(), is_held)
     }
 
     /// Retires the samples that are older than the ring's window.
@@ -172,7 +172,7 @@ impl RingMemory<'_> {
             self.cache.offer_smaller_blocks();
         }
         // Drop the samples that exceed the share.
-        self.admit(|_| 0);
+        self.fit_into_share(|_| 0);
         if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
         }
@@ -208,7 +208,7 @@ impl RingMemory<'_> {
             self.readers.refresh_if_changed(registry, self.info);
             self.facts.history = 0;
             *self.budget = Budget::default();
-            self.admit(|_| 0);
+            self.fit_into_share(|_| 0);
         }
     }
 
@@ -240,7 +240,7 @@ impl RingMemory<'_> {
 
     /// Drops the oldest samples that are not promised, until the data writer stays within its share with `more` bytes.
     #[inline]
-    fn admit(&mut self, more: impl Fn(&Writer) -> u64) {
+    fn fit_into_share(&mut self, more: impl Fn(&Writer) -> u64) {
         if !self.is_granted(&more) {
             self.shrink_to_share(more);
         }
@@ -376,7 +376,7 @@ impl RingMemory<'_> {
     /// Asks readers to copy instead of holding samples, while the held samples and the history together would exceed
     /// the share.
     #[inline(always)]
-    fn protect_from_holders(&mut self, size: u64) {
+    fn update_copy_request(&mut self, size: u64) {
         let history = if self.facts.has_history() { self.facts.history } else { 1 };
         let staying = u64::from(history).min(self.writer.kept() as u64 + 1);
         let asks = self.writer.limbo_bytes() + staying * size > self.budget.share();

@@ -49,7 +49,7 @@ pub(crate) struct DataWriter {
 }
 
 struct WriterState {
-    decided: Decisions,
+    decisions: Decisions,
     writer: Writer,
     /// The shared memory of the ring and of the loans.
     cache: Cache,
@@ -88,7 +88,7 @@ struct Decisions {
 
 impl Invalidate for WriterState {
     fn invalidate(&mut self) {
-        self.decided.generation = None;
+        self.decisions.generation = None;
     }
 }
 
@@ -134,7 +134,7 @@ impl DataWriter {
         let history = if is_latched { kept(info.qos.history, info.qos.depth) } else { 0 };
         let kind = if info.readers == Kind::Service { SampleKind::Calls } else { SampleKind::Messages };
         let state = WriterState {
-            decided: Decisions::default(),
+            decisions: Decisions::default(),
             writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), history.max(1)),
             cache: context.new_cache(),
             budget: Budget::default(),
@@ -206,19 +206,19 @@ impl DataWriter {
     /// Works like [`send_locked`](Self::send_locked), but lets the compiler specialize `run` for the caller's content.
     #[inline(always)]
     fn send_inlined(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        if state.decided.has_hooks || !self.is_decided(state) {
+        if state.decisions.has_hooks || !self.has_valid_decisions(state) {
             return self.send_locked(state, size, content);
         }
         self.run(state, size, content, false)
     }
 
     #[inline]
-    fn is_decided(&self, state: &WriterState) -> bool {
-        state.decided.generation == Some(self.context.registry().graph().readers_generation(self.info.channel.topic))
+    fn has_valid_decisions(&self, state: &WriterState) -> bool {
+        state.decisions.generation == Some(self.context.registry().graph().readers_generation(self.info.channel.topic))
     }
 
     fn send_locked(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        if !self.is_decided(state) {
+        if !self.has_valid_decisions(state) {
             self.refresh(state, size, content)?;
         }
         self.send_decided(state, size, content)
@@ -226,7 +226,7 @@ impl DataWriter {
 
     #[inline(never)]
     fn send_decided(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        self.run(state, size, content, state.decided.has_hooks)
+        self.run(state, size, content, state.decisions.has_hooks)
     }
 
     /// Finds the readers, waits until they have room for a sample of `size` bytes, and updates the [`Decisions`].
@@ -312,7 +312,7 @@ impl DataWriter {
             queue.open_item(state.writer.head() + 1)?;
         }
         let is_loan = matches!(content, Content::OnLoan(..));
-        let window = state.decided.window.window(registry, info.bit(), &state.readers, &state.writer, is_loan);
+        let window = state.decisions.window.window(registry, info.bit(), &state.readers, &state.writer, is_loan);
         window.open(self.memory(state, size), hot.ring()).map_err(|source| no_memory(size, source))?;
 
         let mut transfer = None;
@@ -385,14 +385,14 @@ impl DataWriter {
     /// far a reader has read, the decisions are valid for this sample only.
     fn decide(&self, state: &mut WriterState, size: usize) {
         let mut facts = state.facts;
-        let WriterState { decided, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
+        let WriterState { decisions, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
         let (context, info) = (&self.context, &self.info);
         let backlog = readers.backlog(context, info, writer, size, budget.share());
         if let Some(window) = rules.queue_window {
             facts.kind = SampleKind::Items(writer.head() - *acknowledged);
             readers.decide_wanted(&facts, 1);
             let window = WindowRules { min_samples: backlog.max(window as u32), ..WindowRules::default() };
-            *decided = Decisions { generation: None, window, has_hooks: true };
+            *decisions = Decisions { generation: None, window, has_hooks: true };
             return;
         }
         facts.backlog = backlog.into();
@@ -406,7 +406,7 @@ impl DataWriter {
         readers.decide_wanted(&facts, limit(rules.max_unread));
         let without_readers = retention(&facts, &ReaderFacts::default()).wanted().max(1) as u32;
         let is_cacheable = matches!(mode, Mode::Plain) && !info.is_lossless();
-        *decided = Decisions {
+        *decisions = Decisions {
             generation: if is_cacheable { readers.generation_if_steady() } else { None },
             window: WindowRules {
                 min_samples: limit(without_readers),

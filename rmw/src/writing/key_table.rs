@@ -37,7 +37,7 @@ pub(crate) struct TableMemory<'a> {
     /// The data writer's memory, which also has its ring.
     pub(crate) cache: &'a mut Cache,
     /// Returns whether a reader is reading a chunk.
-    pub(crate) hold: &'a mut dyn FnMut(u64) -> bool,
+    pub(crate) is_held: &'a mut dyn FnMut(u64) -> bool,
 }
 
 impl<'a> TableMemory<'a> {
@@ -308,7 +308,7 @@ impl KeyTable {
         let Some(sequence) = entry.samples.pop_front() else { return };
         self.by_sequence.remove(&sequence);
         let before = entry.ring.kept_bytes();
-        entry.ring.retire_oldest(memory.cache, memory.hold);
+        entry.ring.retire_oldest(memory.cache, memory.is_held);
         let freed = before - entry.ring.kept_bytes();
         self.bytes -= freed;
         self.chunk_bytes -= freed;
@@ -317,7 +317,7 @@ impl KeyTable {
     fn free_if_empty(&mut self, index: usize, memory: &mut TableMemory<'_>) {
         let entry = &mut self.entries[index];
         if let Some(key) = entry.key.take_if(|_| entry.samples.is_empty()) {
-            entry.ring.reclaim(memory.cache, memory.hold);
+            entry.ring.reclaim(memory.cache, memory.is_held);
             self.by_key.remove(&key);
             self.free.push(index);
         }
@@ -359,9 +359,9 @@ fn append(
     if let Some(mut chunk) = reserved.body(memory.cache) {
         chunk.copy_from_slice(body);
     }
-    let hold = &mut *memory.hold;
+    let is_held = &mut *memory.is_held;
     let committed = table.commit(memory.cache, index, |cache, head, descriptor| {
-        ring.commit(cache, reserved, meta, body, head, descriptor, hold)
+        ring.commit(cache, reserved, meta, body, head, descriptor, is_held)
     });
     committed.map(drop)
 }

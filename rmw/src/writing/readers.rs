@@ -83,7 +83,7 @@ pub(crate) struct MatchedReader {
 impl MatchedReader {
     /// Whether the reader's marks are reliable: it has joined, or a commit up to sample `head` has marked it. A passive
     /// subscription never counts as joined.
-    fn shows_unread(&self, head: u64) -> bool {
+    fn has_reliable_marks(&self, head: u64) -> bool {
         self.joined || self.found_after < head
     }
 
@@ -269,7 +269,7 @@ impl Readers {
     fn review_expected(&mut self) {
         self.expected.review(|identity| match identity {
             Identity::Follower(id) => {
-                self.list.iter().any(|it| it.context_id == id && it.shows_unread(self.checked_after))
+                self.list.iter().any(|it| it.context_id == id && it.has_reliable_marks(self.checked_after))
             }
             Identity::Remote(flags) => self.list.iter().any(|it| it.remote == Some(flags)),
         });
@@ -379,8 +379,8 @@ impl Readers {
     }
 
     /// The generation of the list. `None` while a reader is still joining, and may need history that no mark shows yet.
-    pub(crate) fn settled_generation(&self) -> Option<u64> {
-        self.generation.filter(|_| self.list.iter().all(|reader| reader.shows_unread(self.checked_after)))
+    pub(crate) fn generation_if_joined(&self) -> Option<u64> {
+        self.generation.filter(|_| self.list.iter().all(|reader| reader.has_reliable_marks(self.checked_after)))
     }
 
     pub(crate) fn any_lossy(&self) -> bool {
@@ -394,7 +394,7 @@ impl Readers {
     /// Checks the readers that want the publisher to wait. Returns the lowest sequence number that one of them has to
     /// reach to have room for sample `head` + 1, or `None` if all have room. A reader that the publisher has stopped
     /// waiting for counts again once it has room.
-    pub(crate) fn held_back_by(&mut self, context: &Context, info: &WriterInfo, head: u64) -> Option<u64> {
+    pub(crate) fn awaited_sequence(&mut self, context: &Context, info: &WriterInfo, head: u64) -> Option<u64> {
         let registry = context.registry();
         let mut wanted = None;
         for reader in self.list.iter_mut().filter(|reader| reader.waited_for) {
@@ -417,7 +417,7 @@ impl Readers {
     pub(crate) fn give_up(&mut self, context: &Context, info: &WriterInfo, head: u64) {
         self.given_up = self.list.iter().filter(|reader| reader.waited_for).map(|reader| reader.slot).collect();
         // This call removes the readers that have room from `given_up`.
-        self.held_back_by(context, info, head);
+        self.awaited_sequence(context, info, head);
     }
 
     pub(crate) fn any_waited_for(&self) -> bool {

@@ -143,7 +143,7 @@ impl Responses {
 
     /// Frees the large responses that their clients have read, and those of clients that have gone. The next response
     /// can then reuse that memory, whichever client it is for.
-    fn free_read(&mut self, registry: &Registry) {
+    fn free_read_responses(&mut self, registry: &Registry) {
         let bit = class_bit(self.service);
         self.with_large.retain(|client| {
             let Some(ClientRing { client: slot, ring: Some((_, writer)), .. }) = self.clients.get_mut(client) else {
@@ -161,7 +161,7 @@ impl Responses {
     fn write(&mut self, context: &Context, client: ClientKey, slot: SlotId, sample: &Sample<'_>) -> Result<()> {
         let registry = context.registry();
         self.make_ring(context, client).map_err(|source| no_memory(sample.size, source))?;
-        self.free_read(registry);
+        self.free_read_responses(registry);
         let cell = hot_cell(registry, slot)?;
         let (Some(table), Some(known)) = (&self.table, self.clients.get_mut(&client)) else { return Ok(()) };
         let Some((index, writer)) = known.ring.as_mut() else { return Ok(()) };
@@ -170,18 +170,18 @@ impl Responses {
         let has_read_all = is_drained(cell, class_bit(self.service));
         writer.set_window(if has_read_all { 1 } else { SERVICE_DEPTH });
         let reader = cell.owner().0;
-        let hold = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);
+        let is_held = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);
         if !has_read_all && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
             let share = share_of(context, &mut known.quota, writer, sample.size);
             while needed_for(writer, sample.size) > share && writer.kept() > 1 {
                 count_drop_of_oldest(registry, self.service, writer, &self.cache);
-                writer.retire_oldest(&mut self.cache, hold);
+                writer.retire_oldest(&mut self.cache, is_held);
             }
         }
         let reserved = writer.reserve(&mut self.cache, sample.size).map_err(|source| no_memory(sample.size, source))?;
         let prepared = sample.prepare(reserved, &mut self.cache, writer, &mut self.scratch)?;
         let sent = table.commit(&mut self.cache, *index, |cache, head, ring| {
-            prepared.commit(cache, writer, &self.scratch, head, ring, hold)
+            prepared.commit(cache, writer, &self.scratch, head, ring, is_held)
         });
         registry.timeline().record(Step::Send, self.service.index as u16, writer.last_meta().sent_at);
         if writer.kept_bytes() >= LARGE && !self.with_large.contains(&client) {

@@ -227,7 +227,7 @@ impl<'a> Prepared<'a> {
         scratch: &Scratch,
         head: &AtomicU64,
         ring: &AtomicU64,
-        hold: &mut dyn FnMut(u64) -> bool,
+        is_held: &mut dyn FnMut(u64) -> bool,
     ) -> Result<u64> {
         let meta = match self.logged {
             Some(meta) => meta,
@@ -235,7 +235,7 @@ impl<'a> Prepared<'a> {
         };
         let size = self.reserved.size();
         let inline = scratch.get(..size).unwrap_or_default();
-        writer.commit(cache, self.reserved, meta, inline, head, ring, hold).map_err(|source| no_memory(size, source))
+        writer.commit(cache, self.reserved, meta, inline, head, ring, is_held).map_err(|source| no_memory(size, source))
     }
 }
 

@@ -41,7 +41,7 @@ enum Retire {
     AfterWakeUp,
     /// The old sample is history, and a reader that joins during the send may start at it. Only the check for readers
     /// after the commit is sure to find that reader. The sample is therefore retired after that check, and only if no
-    /// reader is joining and the readers still have this [generation](Readers::settled_generation).
+    /// reader is joining and the readers still have this [generation](Readers::generation_if_joined).
     UnlessJoined(Option<u64>),
 }
 
@@ -58,7 +58,7 @@ impl WindowRules {
     ) -> Window {
         let unread = readers.wanted(registry, bit);
         let retire = if self.has_history {
-            Retire::UnlessJoined(readers.settled_generation())
+            Retire::UnlessJoined(readers.generation_if_joined())
         } else if ring.kept_bytes() == 0 || unread > 0 || !self.reuses_chunk || !ring.last_is_chunk() {
             Retire::WithCommit
         } else if is_loan {
@@ -101,7 +101,7 @@ impl Window {
         let is_retired_now = match self.retire {
             Retire::WithCommit | Retire::First => false,
             Retire::AfterWakeUp => true,
-            Retire::UnlessJoined(before) => before.is_some() && before == memory.readers.settled_generation(),
+            Retire::UnlessJoined(before) => before.is_some() && before == memory.readers.generation_if_joined(),
         };
         if is_retired_now {
             memory.writer.set_window(self.samples);

@@ -91,14 +91,14 @@ impl BoundsCheck {
         sources: &mut Sources,
         samples: &mut Samples,
         streams: &mut Streams,
-        relayed: &DuplicateFilter,
+        duplicates: &DuplicateFilter,
         index: usize,
     ) {
         let Some(limits) = self.limits.filter(|_| !self.is_suspended) else { return };
         let mut copies = Copies::default();
         if sources[index].is_remote && self.last_in_excess(sources, samples, &sources[index], limits, &copies).is_some()
         {
-            copies = relayed.find_copies(sources, samples, index);
+            copies = duplicates.find_copies(sources, samples, index);
             copies.skip_next(sources, index);
         }
         while let Some(last) = self.last_in_excess(sources, samples, &sources[index], limits, &copies) {

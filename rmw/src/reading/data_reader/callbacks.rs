@@ -15,7 +15,7 @@ impl DataReader {
     /// When the callback thread has to count again even without a wake-up, in ns of CLOCK_MONOTONIC.
     fn next_count(&self) -> Option<u64> {
         let recount = self.state.lock_to_run().queue.counter.is_incomplete.then(mapping_retry_time);
-        let lease_end = self.of_work(|_, work| work.next_lease_end_for_callback);
+        let lease_end = self.with_work(|_, work| work.next_lease_end_for_callback);
         [self.next_retry(), lease_end, recount].into_iter().flatten().min()
     }
 }

@@ -39,7 +39,7 @@ impl Scan<'_> {
         if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| setup.tap.since.is_none()) {
             dropped.ignore_closed_by(registry.graph().graph_generation());
         }
-        let history = self.sources.window.reach();
+        let history = self.sources.window.max_unread();
         self.full(Some(history));
     }
 
@@ -118,7 +118,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     // `is_new`: the reader belongs to a tap, and the data writer was created after the tap began.
     let (registry, offered, context_id) = (setup.context.registry(), found.hot.qos(), found.hot.ctx_id());
     let is_new = setup.tap.since.is_some_and(|since| registry.graph().creation_time(found.slot.index) >= since);
-    let (start, bound) = history.map_or((0, 0), |history| {
+    let (start, join_bound) = history.map_or((0, 0), |history| {
         // Claiming the reader's slot has incremented the topic's generation. Before a data writer announces a sample
         // after `head`, it therefore scans again and finds this reader.
         let head = ring::head_after_registering(found.hot.head());
@@ -132,8 +132,8 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let is_latched = offered.durability() == Durability::TransientLocal;
     // A tap with a short queue reads a new publisher as if it had subscribed first, so its depth counts for each key.
     let is_read_by_key = is_new && is_latched && found.hot.qos().is_keyed() && setup.depth < KEEP_ALL_DEPTH;
-    let bound = if is_read_by_key { 0 } else { bound };
-    let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
+    let join_bound = if is_read_by_key { 0 } else { join_bound };
+    let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, join_bound);
     source.has_key_history = has_key_history;
     source.expects_history = is_new;
     let (context, endpoint) = found.hot.owner();
@@ -152,7 +152,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     }
     // History ends with its publisher, and the registry may still list a publisher that was killed a moment ago. So
     // check that the publisher is alive. The journal of a dead publisher becomes a source of its own.
-    let has_history = start < bound || found.hot.qos().is_journaled();
+    let has_history = start < join_bound || found.hot.qos().is_journaled();
     let is_dead = || has_history && !registry.context_alive(source.context, context_id);
     let is_closed = !matches!(found.state, SlotState::Joining | SlotState::Live) || !registry.graph().has_owner(found);
     let is_ignored = (setup.ignore_local && context_id == registry.context_id())

@@ -135,10 +135,10 @@ impl DuplicateFilter {
     /// Skips the samples of the publisher at `index` that exceed the reader's window, without counting copies against
     /// that window. Returns how many wanted samples remain.
     #[cold]
-    pub(super) fn skip_beyond_reach(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> u64 {
+    pub(super) fn skip_excess(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> u64 {
         let Some(head) = sources.head(&sources[index]) else { return 0 };
-        let reach = sources.window.reach();
-        let gone = (first_in_ring(sources, samples, &sources[index], head) - 1).min(head.saturating_sub(reach));
+        let max_unread = sources.window.max_unread();
+        let gone = (first_in_ring(sources, samples, &sources[index], head) - 1).min(head.saturating_sub(max_unread));
         if gone > sources[index].watermark() {
             sources.skip_to(index, gone);
         }
@@ -152,7 +152,7 @@ impl DuplicateFilter {
         for sequence in unread {
             match fate_of(sources, sequence, &mut previous) {
                 Some(fate) => sources.advance(index, sequence, fate),
-                None if wanted <= reach => break,
+                None if wanted <= max_unread => break,
                 None => {
                     sources.skip_to(index, sequence);
                     wanted -= 1;

@@ -150,7 +150,7 @@ impl DataReader {
 
     /// The publisher's newest sample when the reader joined. `None`: the reader does not read this publisher.
     pub(crate) fn join_bound(&self, publisher: &Gid) -> Result<Option<u64>> {
-        self.scanned(|queue| rejoining::find(&queue.sources, publisher).map(|index| queue.sources[index].bound))
+        self.scanned(|queue| rejoining::find(&queue.sources, publisher).map(|index| queue.sources[index].join_bound))
     }
 
     /// Joins a publisher again. Returns the new [`join_bound`](Self::join_bound).
@@ -241,7 +241,7 @@ impl DataReader {
         let Some(index) = sources.find(taken.source) else { return Origin::default() };
         let source = &sources[index];
         Origin {
-            is_history: taken.sequence <= source.bound,
+            is_history: taken.sequence <= source.join_bound,
             latched: source.latched,
             is_keyed: source.is_keyed,
             is_journaled: source.journal_id().is_some(),

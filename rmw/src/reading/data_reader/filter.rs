@@ -161,14 +161,14 @@ impl Filtered {
             return Ok(false);
         }
         let sequence = queue.sources[index].watermark() + 1;
-        if queue.skip_relayed(index) {
+        if queue.skip_duplicates(index) {
             return Ok(true);
         }
         let Some((meta, passes)) = self.evaluate(queue, index, sequence)? else {
             queue.skip_unreadable(index, sequence)?;
             return Ok(true);
         };
-        queue.relayed.record(&mut queue.sources, index, &meta);
+        queue.duplicates.record(&mut queue.sources, index, &meta);
         // If the preceding samples were overwritten unfiltered, they were all sent before this one.
         if queue.sources.end_gap(index) {
             self.gap_end = self.gap_end.max(meta.sent_at);

@@ -87,7 +87,7 @@ impl Journals {
         }
         if !sources[index].is_ignored() {
             self.open(id, folder);
-            self.begin(sources, index, (sources[index].start, sources[index].bound), read);
+            self.begin(sources, index, (sources[index].start, sources[index].join_bound), read);
             sources.reset_count(index);
         }
     }
@@ -112,18 +112,18 @@ impl Journals {
     /// journal, the reader continues after journal message `read` if that is given, or else gets history from disk.
     pub(super) fn begin(&mut self, sources: &mut Sources, index: usize, (start, head): (u64, u64), read: Option<u64>) {
         let source = &sources[index];
-        let (start, bound) = (source.base() + start, source.base() + head);
-        let on_disk = read.or_else(|| self.start_of_history(sources, source, start, bound));
-        sources.begin(index, on_disk.map_or(start, |on_disk| on_disk.min(start)), bound);
+        let (start, join_bound) = (source.base() + start, source.base() + head);
+        let on_disk = read.or_else(|| self.start_of_history(sources, source, start, join_bound));
+        sources.begin(index, on_disk.map_or(start, |on_disk| on_disk.min(start)), join_bound);
     }
 
-    /// For a reader that joins at message `bound`: the number just before the first message to read from disk. `None`:
+    /// For a reader that joins at message `join_bound`: the number before the first message to read from disk. `None`:
     /// the reader gets nothing older than what the ring has after `start`.
-    fn start_of_history(&mut self, sources: &Sources, source: &Source, start: u64, bound: u64) -> Option<u64> {
+    fn start_of_history(&mut self, sources: &Sources, source: &Source, start: u64, join_bound: u64) -> Option<u64> {
         let too_old = if sources.window.overflow == Overflow::ReadJournal {
             0
         } else {
-            bound.saturating_sub(sources.window.reach())
+            join_bound.saturating_sub(sources.window.max_unread())
         };
         let cursor = self.cursor(source)?;
         if sources.setup.start == Start::Now || too_old >= start {

@@ -15,15 +15,18 @@ use super::sources::{KeyCheck, Source, Sources};
 pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
     let source = &sources[index];
     // Cache the result: comparing each source with all others at each take would need quadratic time.
-    let check =
-        KeyCheck { activations: sources.activations(), window: sources.window.reach(), watermark: source.watermark() };
+    let check = KeyCheck {
+        activations: sources.activations(),
+        window: sources.window.max_unread(),
+        watermark: source.watermark(),
+    };
     if !sources.reads_by_key(source) || source.key_check.get() == Some(check) {
         return;
     }
     let unread = sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()));
     let is_alone = sources.iter().all(|other| other.id == source.id || !sources.is_behind(other));
     // Nothing can have been replaced if only this source has unread samples, all of them live and within the depth.
-    let all_fit = is_alone && unread <= sources.window.reach() && source.watermark() >= source.bound;
+    let all_fit = is_alone && unread <= sources.window.max_unread() && source.watermark() >= source.join_bound;
     if unread == 0 || all_fit {
         return;
     }
@@ -80,14 +83,14 @@ fn wanted<'a>(
     source: &'a Source,
     own: &'a KeyIndex,
 ) -> impl Iterator<Item = u64> + 'a {
-    let bound = source.in_ring(source.bound);
+    let join_bound = source.in_ring(source.join_bound);
     let is_wanted = move |(sequence, stored): &(u64, &Stored)| {
-        let is_history = *sequence <= bound;
-        if is_history && own.newer_up_to(*sequence, stored, bound) >= source.latched.unwrap_or(0).into() {
+        let is_history = *sequence <= join_bound;
+        if is_history && own.newer_up_to(*sequence, stored, join_bound) >= source.latched.unwrap_or(0).into() {
             return false;
         }
         own.newer_up_to(*sequence, stored, u64::MAX) + newer_elsewhere(sources, samples, source, stored)
-            < sources.window.reach()
+            < sources.window.max_unread()
     };
     let unread = own.after(source.in_ring(source.watermark())).take_while(|(sequence, _)| *sequence <= own.complete());
     unread.filter(is_wanted).map(|(sequence, _)| source.base() + sequence)
@@ -99,7 +102,7 @@ fn newer_elsewhere(sources: &Sources, samples: &Samples, source: &Source, stored
     let count = |other: &Source| {
         let index = samples.key_index(other)?;
         let later_after = |after| index.count_later(stored.key, other.in_ring(after), stored.meta.sent_at);
-        let live = later_after(other.watermark().max(other.bound));
+        let live = later_after(other.watermark().max(other.join_bound));
         // The table may keep more old samples for a deeper reader. This reader gets only the latched ones.
         let history = later_after(other.watermark()).saturating_sub(live).min(other.latched.unwrap_or(0).into());
         Some(live + history)

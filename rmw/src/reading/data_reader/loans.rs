@@ -66,7 +66,7 @@ pub(super) fn read_attachment(
 ) -> ReadResult {
     let Some(cell) = sources.cell(source) else { return Ok(None) };
     // An attachment is only for the local readers that existed when it was sent, so history has none.
-    if source.is_remote || sequence <= source.bound {
+    if source.is_remote || sequence <= source.join_bound {
         return Ok(None);
     }
     let Some(meta) = samples.meta(sources, source, sequence)? else { return Ok(None) };

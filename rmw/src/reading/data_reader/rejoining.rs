@@ -32,8 +32,8 @@ impl Joiner<'_> {
         let SampleQueue { sources, samples, .. } = self.queue;
         let Some(cell) = sources.cell(&sources[index]) else { return };
         let has_key_history = sources[index].has_key_history && !sources.window.is_bounded;
-        let reach = sources.window.reach();
-        let start = if has_key_history { 0 } else { sources.setup.restart_at(cell.qos(), head, reach) };
+        let max_unread = sources.window.max_unread();
+        let start = if has_key_history { 0 } else { sources.setup.restart_at(cell.qos(), head, max_unread) };
         if sources[index].is_remote && sources.setup.has_unknown_history(cell.qos()) {
             warn_of_short_history(sources);
         }
@@ -73,7 +73,7 @@ pub(super) fn rejoin(mut reader: Joiner<'_>, publisher: &Gid) -> Option<u64> {
     announce(sources);
     let head = ring::head_after_registering(sources.cell(&sources[index])?.head());
     reader.begin_at(index, head);
-    Some(reader.queue.sources[index].bound)
+    Some(reader.queue.sources[index].join_bound)
 }
 
 /// Makes each reader join all of its publishers again, atomically for the publishers of each process.

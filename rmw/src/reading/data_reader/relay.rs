@@ -102,7 +102,8 @@ impl PublisherProgress {
     /// Loads `ending` before `head`, and `head` before `days`. So the result has no ending without the samples before
     /// it, and no sample without the ends of days before it.
     fn of(sources: &Sources, source: &Source, slot: SlotId) -> Self {
-        let (&Source { context_id, bound, days_before, .. }, base) = (source, source.base());
+        let &Source { context_id, join_bound, days_before, .. } = source;
+        let base = source.base();
         let has_left = !sources.is_in_graph(source);
         let mut ending = sources.registry.endings().ending(slot, context_id);
         if source.is_cut_short {
@@ -120,7 +121,7 @@ impl PublisherProgress {
             gid: source.gid(),
             journal: source.journal_id(),
             base,
-            bound,
+            bound: join_bound,
             days_before,
             head,
             ending,

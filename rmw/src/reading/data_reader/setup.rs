@@ -21,7 +21,7 @@ pub(crate) struct ReaderSetup {
     pub(crate) slot: SlotId,
     pub(crate) channel: Channel,
     /// The kind of endpoint that the reader reads from: publishers or clients.
-    pub(crate) data_writers: Kind,
+    pub(crate) writer_kind: Kind,
     pub(crate) qos: Qos,
     /// Which earlier samples the reader gets: none, the latched ones, or all that the data writers still have.
     pub(crate) start: Start,
@@ -81,7 +81,7 @@ impl ReaderSetup {
             context: context.clone(),
             slot,
             channel,
-            data_writers: Kind::Publisher,
+            writer_kind: Kind::Publisher,
             qos,
             start: Start::of(&qos),
             depth,
@@ -107,7 +107,7 @@ impl ReaderSetup {
     }
 
     pub(super) fn is_subscription(&self) -> bool {
-        self.data_writers == Kind::Publisher
+        self.writer_kind == Kind::Publisher
     }
 
     #[cold]

@@ -99,7 +99,7 @@ impl Sources {
     }
 
     /// Lets waits compare the sources' heads with their watermarks, until [`invalidate`](Self::invalidate).
-    pub(super) fn show_watermarks(&self) {
+    pub(super) fn share_watermarks(&self) {
         let Some(generation) = self.generation else { return };
         let read = self.list.iter().enumerate().filter(|(_, source)| source.is_reading());
         let entries =
@@ -148,12 +148,15 @@ impl Sources {
         self.list.find_keyed();
     }
 
-    /// Whether [duplicates from a bridge](super::duplicates) have to be discounted before the window is applied. Not for a
+    /// Whether [duplicates from a bridge](super::duplicates) must be discounted before the window is applied. Not for a
     /// filter or keys, which have their own limits; not if the reader would be shed, which only its bounds decide; and
     /// not for a KEEP_ALL queue, which is too long to search.
     pub(super) fn may_have_copies(&self, source: &Source) -> bool {
         let window = &self.window;
-        source.is_remote && !source.is_keyed && !window.would_shed(source) && window.reach() < KEEP_ALL_DEPTH.into()
+        source.is_remote
+            && !source.is_keyed
+            && !window.would_shed(source)
+            && window.max_unread() < KEEP_ALL_DEPTH.into()
     }
 
     /// Whether the reader chooses the source's next sample by key. The user of a relay does that itself.
@@ -254,7 +257,7 @@ impl Sources {
                 }
                 let mut unread = head - source.watermark;
                 if unread > 1 {
-                    unread = self.skip_beyond_reach(index, head);
+                    unread = self.skip_excess(index, head);
                 }
                 found.total = found.total.saturating_add(unread);
                 self.ready.push(index);
@@ -265,12 +268,12 @@ impl Sources {
 
     /// Returns how many samples up to `head` stay unread.
     #[inline(never)]
-    fn skip_beyond_reach(&mut self, index: usize, head: u64) -> u64 {
+    fn skip_excess(&mut self, index: usize, head: u64) -> u64 {
         let source = &self.list[index];
-        let is_too_far = head - source.watermark > self.window.reach() && !self.reads_by_key(source);
+        let is_too_far = head - source.watermark > self.window.max_unread() && !self.reads_by_key(source);
         let is_exempt = self.window.would_shed(source) || self.window.reads_whole_journal(source);
         if is_too_far && !is_exempt && !self.may_have_copies(source) {
-            self.skip_to(index, head - self.window.reach());
+            self.skip_to(index, head - self.window.max_unread());
         }
         head - self.list[index].watermark
     }
@@ -323,8 +326,8 @@ impl Sources {
     /// Works like [`advance`](Self::advance), but samples from before the reader joined count as not expected.
     pub(super) fn advance_live(&mut self, index: usize, last: u64, fate: Fate) {
         let source = &self.list[index];
-        if source.watermark < source.bound && !source.expects_history {
-            self.advance(index, last.min(source.bound), Fate::NotExpected);
+        if source.watermark < source.join_bound && !source.expects_history {
+            self.advance(index, last.min(source.join_bound), Fate::NotExpected);
         }
         self.advance(index, last, fate);
     }
@@ -351,13 +354,13 @@ impl Sources {
         self.list[index].watermark = acknowledged;
     }
 
-    /// Starts to read a source after sample `start`, as if the reader had joined at sample `bound`.
-    pub(super) fn begin(&mut self, index: usize, start: u64, bound: u64) {
+    /// Starts to read a source after sample `start`, as if the reader had joined at sample `join_bound`.
+    pub(super) fn begin(&mut self, index: usize, start: u64, join_bound: u64) {
         let source = &mut self.list[index];
         source.status = SourceStatus::Reading;
         source.cached_time = Cell::new(None);
         source.start = start;
-        source.bound = bound;
+        source.join_bound = join_bound;
         source.watermark = start;
         self.count_to(index, start);
         self.activate(index);
@@ -501,7 +504,7 @@ impl Sources {
         for index in 0..self.list.len() {
             let source = &mut self.list[index];
             if !source.is_ignored() {
-                source.watermark = source.watermark.min(source.bound.saturating_sub(1));
+                source.watermark = source.watermark.min(source.join_bound.saturating_sub(1));
                 self.activate(index);
             }
         }

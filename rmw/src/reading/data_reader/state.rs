@@ -50,7 +50,7 @@ impl ReaderState {
     fn refresh(&mut self) {
         self.queue.refresh();
         if matches!(self.take_mode, TakeMode::Direct) && !self.queue.sources.hooks.has(Hooks::SKIPS) {
-            self.queue.sources.show_watermarks();
+            self.queue.sources.share_watermarks();
         }
     }
 
@@ -118,7 +118,7 @@ impl ReaderState {
         if matches!(self.take_mode, TakeMode::Direct) {
             self.queue.poll_and_count();
             let unread = self.queue.sources.find_ready().total;
-            self.queue.leave_out_copies(unread);
+            self.queue.discount_copies(unread);
         }
     }
 

@@ -71,7 +71,7 @@ pub(super) struct SampleQueue {
     pub(super) counter: ArrivalCounter,
     pub(super) bounds: BoundsCheck,
     pub(super) credit: Option<HeldCredit>,
-    pub(super) relayed: DuplicateFilter,
+    pub(super) duplicates: DuplicateFilter,
     pub(super) streams: Streams,
     /// The sources of [`for_oldest`](Self::for_oldest). It is kept, so that a take allocates nothing.
     by_time: BinaryHeap<Reverse<(SendTime, usize)>>,
@@ -89,7 +89,7 @@ impl SampleQueue {
             counter: ArrivalCounter::default(),
             bounds: BoundsCheck::default(),
             credit: None,
-            relayed: DuplicateFilter::default(),
+            duplicates: DuplicateFilter::default(),
             streams: Streams::default(),
             by_time: BinaryHeap::new(),
             last_full_scan: None,
@@ -144,7 +144,7 @@ impl SampleQueue {
         self.poll_and_count();
         let Some(Next { index, sequence, is_last }) = self.next() else { return Ok(true) };
         let hooks = self.sources.hooks;
-        if hooks.has(Hooks::SKIPS) && self.skip_relayed(index) {
+        if hooks.has(Hooks::SKIPS) && self.skip_duplicates(index) {
             return Ok(false);
         }
         // Hide the sample first, or waits in other threads would keep reporting it during a long read.
@@ -223,7 +223,7 @@ impl SampleQueue {
     /// that exceed the depth.
     #[inline(never)]
     fn oldest_within_depth(&mut self, total: u64) -> Option<usize> {
-        let total = self.leave_out_copies(total);
+        let total = self.discount_copies(total);
         let by_key = if self.sources.has_keys { self.unread_by_key() } else { 0 };
         let surplus = total.saturating_sub(by_key).saturating_sub(self.sources.window.depth);
         if surplus > 0 && self.sources.window.skips_beyond_depth() {
@@ -231,7 +231,7 @@ impl SampleQueue {
                 // A sample that cannot be mapped has an unknown age, so it may be one of the newest.
                 if time != SendTime::Unmappable {
                     queue.sources.skip_to(index, queue.sources[index].watermark() + 1);
-                    queue.skip_relayed(index);
+                    queue.skip_duplicates(index);
                     queue.sources.counts.warn_if_history_skipped(&queue.sources, index, queue.sources.window.depth);
                 }
                 Ok(time != SendTime::Unmappable)
@@ -247,8 +247,8 @@ impl SampleQueue {
 
     /// Applies the window to the [ready](Sources::ready) sources that may have copies. Returns how many of the `total`
     /// unread samples count against the depth.
-    pub(super) fn leave_out_copies(&mut self, total: u64) -> u64 {
-        let SampleQueue { sources, samples, relayed, .. } = self;
+    pub(super) fn discount_copies(&mut self, total: u64) -> u64 {
+        let SampleQueue { sources, samples, duplicates, .. } = self;
         if !sources.has_remote || total <= sources.window.size.min(sources.window.depth) {
             return total;
         }
@@ -257,14 +257,14 @@ impl SampleQueue {
             let index = sources.ready()[position];
             let source = &sources[index];
             let unread = if sources.may_have_copies(source) {
-                relayed.skip_beyond_reach(sources, samples, index)
+                duplicates.skip_excess(sources, samples, index)
             } else {
                 sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()))
             };
             wanted = wanted.saturating_add(unread);
         }
         sources.find_ready();
-        wanted.saturating_sub(relayed.count_cross_source_copies(sources, samples))
+        wanted.saturating_sub(duplicates.count_cross_source_copies(sources, samples))
     }
 
     /// Calls `visit` up to `count` times, each time with the source whose next sample is the oldest, among the
@@ -317,8 +317,8 @@ impl SampleQueue {
             for index in self.sources.class(bit) {
                 self.skip_replaced(index);
                 self.skip_expired(index);
-                self.skip_relayed(index);
-                self.bounds.enforce(&mut self.sources, &mut self.samples, &mut self.streams, &self.relayed, index);
+                self.skip_duplicates(index);
+                self.bounds.enforce(&mut self.sources, &mut self.samples, &mut self.streams, &self.duplicates, index);
             }
         }
     }
@@ -329,7 +329,7 @@ impl SampleQueue {
             keyed::skip_replaced(&mut self.sources, &mut self.samples, index);
             let before = self.sources[index].watermark();
             self.skip_expired(index);
-            self.skip_relayed(index);
+            self.skip_duplicates(index);
             if self.sources[index].watermark() == before {
                 break;
             }
@@ -367,8 +367,8 @@ impl SampleQueue {
 
     /// Skips messages from another computer that the reader has already. Returns whether it skipped any.
     #[inline]
-    pub(super) fn skip_relayed(&mut self, index: usize) -> bool {
-        self.sources[index].is_remote && self.relayed.skip_known(&mut self.sources, &mut self.samples, index)
+    pub(super) fn skip_duplicates(&mut self, index: usize) -> bool {
+        self.sources[index].is_remote && self.duplicates.skip_known(&mut self.sources, &mut self.samples, index)
     }
 
     /// Moves past a sample that could not be read. If its publisher has begun a journal that the reader has not opened
@@ -394,7 +394,7 @@ impl SampleQueue {
             let cause = self.samples.cause_of_miss(&self.sources, source);
             self.sources.window.fate_of_unreadable(source, self.sources.head(source), sequence, cause)
         };
-        if sequence > source.bound {
+        if sequence > source.join_bound {
             bounds::defer_shedding(&mut self.sources, &mut self.streams, index);
         }
         self.sources.advance(index, sequence, fate);
@@ -403,7 +403,7 @@ impl SampleQueue {
         } else if last > sequence {
             self.sources.skip_to(index, last);
         }
-        if sheds && sequence > self.sources[index].bound {
+        if sheds && sequence > self.sources[index].join_bound {
             bounds::shed(&mut self.sources, &mut self.streams, index);
         }
         Ok(())
@@ -421,7 +421,7 @@ impl SampleQueue {
     #[inline(always)]
     pub(super) fn describe(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
         if self.sources.hooks.has(Hooks::REPORTS) {
-            self.relayed.record(&mut self.sources, index, &meta);
+            self.duplicates.record(&mut self.sources, index, &meta);
         }
         let source = &self.sources[index];
         self.last_received = self.last_received.max(meta.sent_at);

@@ -116,7 +116,7 @@ impl DataWriter {
         let slot = self.info.slot;
         let context = &*self.context;
         // No reader can hold a chunk of a table that does not exist yet.
-        let memory = &mut TableMemory { context, registry, slot, cache: &mut state.cache, hold: &mut |_| false };
+        let memory = &mut TableMemory { context, registry, slot, cache: &mut state.cache, is_held: &mut |_| false };
         let table = KeyTable::new(fields, state.writer.inline_capacity(), memory)
             .map_err(|source| Error::alloc("the table of a publisher's keys", source))?;
         state.keys = Some(Box::new(table));

@@ -105,9 +105,9 @@ impl Mode {
         sample.with_body(memory.cache, scratch, |encapsulation, body| keys.prepare(encapsulation, body));
         let sequence = self.commit(sample, memory, scratch, hot)?;
         let meta = memory.writer.last_meta();
-        let hold = &mut |chunk| memory.readers.is_held(registry, info, chunk);
+        let is_held = &mut |chunk| memory.readers.is_held(registry, info, chunk);
         let context = memory.context;
-        let table_memory = &mut TableMemory { context, registry, slot: info.slot, cache: memory.cache, hold };
+        let table_memory = &mut TableMemory { context, registry, slot: info.slot, cache: memory.cache, is_held };
         if is_all_read {
             keys.keep_only_history(history, table_memory);
         }

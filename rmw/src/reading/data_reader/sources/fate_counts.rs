@@ -50,10 +50,10 @@ impl SampleCounts {
     /// Warns if the `depth` has just left a late joiner with nothing of the history of the source at `index`.
     pub(crate) fn warn_if_history_skipped(&self, list: &SourceList, index: usize, depth: u64) {
         let source = &list[index];
-        if self.fates.delivered > 0 || source.start >= source.bound || list.has_unread(source) {
+        if self.fates.delivered > 0 || source.start >= source.join_bound || list.has_unread(source) {
             return;
         }
-        let history = |source: &Source| source.bound.min(source.latched.unwrap_or(0).into());
+        let history = |source: &Source| source.join_bound.min(source.latched.unwrap_or(0).into());
         let needed = list.iter().filter(|source| source.is_reading()).map(history).sum();
         if needed > depth {
             self.setup.losses.log_total(needed, LossCause::LeftOut);

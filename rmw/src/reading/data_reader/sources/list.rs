@@ -79,7 +79,7 @@ impl SourceList {
     /// The source's newest sample. `None`: the registry slot no longer belongs to the data writer.
     #[inline(always)]
     pub(crate) fn head(&self, source: &Source) -> Option<u64> {
-        let Some(slot) = &source.slot else { return Some(source.bound) };
+        let Some(slot) = &source.slot else { return Some(source.join_bound) };
         let words = self.registry.slot_words();
         let head = ring::newest(words.cell(slot.cell).head());
         words.is_registered(slot).then(|| source.base() + head)
@@ -120,7 +120,7 @@ impl SourceList {
         let visit = &mut |found: Found<'_>| {
             // Only a publisher may ask for acknowledgements. A service cannot have a table of acknowledgements: its
             // registry cell stores the location of its responses in place of that table's location.
-            result.needs_acks |= setup.data_writers == Kind::Publisher && found.hot.qos().asks_progress();
+            result.needs_acks |= setup.writer_kind == Kind::Publisher && found.hot.qos().asks_progress();
             result.has_journal |= found.hot.qos().is_journaled();
             if let Some(index) = self.find(SourceId::Writer(found.slot)) {
                 self.sorted[index].is_found = true;
@@ -132,8 +132,8 @@ impl SourceList {
         let registry = setup.context.registry();
         let Channel { topic, match_key } = setup.channel;
         match classes {
-            ALL_CLASSES => registry.graph().for_each_matching(setup.data_writers, topic, match_key, visit),
-            some => registry.graph().for_each_in_classes(some, setup.data_writers, topic, match_key, visit),
+            ALL_CLASSES => registry.graph().for_each_matching(setup.writer_kind, topic, match_key, visit),
+            some => registry.graph().for_each_in_classes(some, setup.writer_kind, topic, match_key, visit),
         }
         if result.has_new {
             if let Some(dropped) = registry.own(setup.slot).dropped() {

@@ -115,7 +115,7 @@ pub(crate) struct Source {
     /// The watermark with which the reader began.
     pub(crate) start: u64,
     /// The source's last sample when the reader joined. Samples up to this one are history.
-    pub(crate) bound: u64,
+    pub(crate) join_bound: u64,
     /// The reader expects the history, too: it is a tap for which the data writer has kept its first samples.
     pub(crate) expects_history: bool,
     /// How many days (see `shoal_publisher_end_of_day` in `shoal.h`) the source had ended when the reader joined.
@@ -148,8 +148,8 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// A source that the reader reads after sample `start`, and whose history ends with sample `bound`.
-    pub(crate) fn new(id: SourceId, context_id: u64, start: u64, bound: u64) -> Self {
+    /// A source that the reader reads after sample `start`, and whose history ends with sample `join_bound`.
+    pub(crate) fn new(id: SourceId, context_id: u64, start: u64, join_bound: u64) -> Self {
         Self {
             id,
             slot: id.slot().map(KnownSlot::new),
@@ -167,7 +167,7 @@ impl Source {
             has_deferred_shedding: false,
             journal: JournalLink::Absent,
             start,
-            bound,
+            join_bound,
             expects_history: false,
             days_before: 0,
             cached_time: Cell::new(None),

@@ -49,13 +49,13 @@ impl Window {
             is_lossless: is_lossless(&setup.qos),
             // A user who expects every sample cannot ask for a longer queue than that of KEEP_ALL.
             keeps_all: setup.qos.history == History::KeepAll || (setup.expects_all && setup.depth >= KEEP_ALL_DEPTH),
-            reads_requests: setup.data_writers == Kind::Client,
+            reads_requests: setup.writer_kind == Kind::Client,
         }
     }
 
     /// How many of a source's newest samples the reader reads or filters.
     #[inline]
-    pub(crate) fn reach(&self) -> u64 {
+    pub(crate) fn max_unread(&self) -> u64 {
         if self.filters_all {
             return KEEP_ALL_DEPTH.into();
         }
@@ -80,9 +80,9 @@ impl Window {
     /// The range of watermarks in which the reader chooses a keyed source's next sample by key. A reader that wants
     /// every sample, or has bounds, does so only for the old history that the data writer's ring no longer has.
     pub(crate) fn key_range(&self, source: &Source) -> Range<u64> {
-        let start = if source.has_key_history { 0 } else { source.bound };
+        let start = if source.has_key_history { 0 } else { source.join_bound };
         if self.is_bounded || self.size >= KEEP_ALL_DEPTH.into() {
-            return start..source.bound.saturating_sub(source.latched.unwrap_or(0).into());
+            return start..source.join_bound.saturating_sub(source.latched.unwrap_or(0).into());
         }
         start..u64::MAX
     }
@@ -110,7 +110,7 @@ impl Window {
     ) -> Fate {
         let is_surplus = head.is_some_and(|head| head.saturating_sub(self.size) >= sequence);
         // A service that asks for earlier requests does not expect those that their client no longer has.
-        if self.reads_requests && sequence <= source.bound {
+        if self.reads_requests && sequence <= source.join_bound {
             Fate::NotExpected
         } else if self.filters_all {
             Fate::Unfiltered
