@@ -2,7 +2,7 @@
 //!
 //! The robot's own names come first. The topics and services that every node has get one line, unless `--all` is given.
 
-use crate::diagnosis::cause::pair::is_match;
+use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::copies::{self, Copied};
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{full_name, owner, Snapshot};

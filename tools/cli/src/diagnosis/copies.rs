@@ -1,6 +1,6 @@
 //! Finds large messages that subscriptions copy, although zero-copy is possible.
 
-use crate::diagnosis::cause::pair::is_match;
+use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::finding::{note, Cause, Finding, Level};
 use crate::diagnosis::observe::{Domain, Endpoint, Snapshot};
 use crate::format::{count, rate};

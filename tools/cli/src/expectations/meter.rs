@@ -1,7 +1,7 @@
 //! Measures some topics of a domain several times a second. A reading costs much less than a measurement of `why`.
 
 use super::stream::{Flow, Gaps, Sender, Stream, Transforms, MIN_SPAN};
-use crate::diagnosis::cause::pair::is_match;
+use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::observe::{full_name, owner, stamp_age, Host, Monitor, Snapshot, CLOCK, TF_LISTENER};
 use crate::diagnosis::role::Role;
 use crate::place;

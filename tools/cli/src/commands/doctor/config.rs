@@ -1,6 +1,6 @@
 //! Checks what this shell's `SHOAL_CONFIG` asks for: QoS overrides, and the folders in which journaled topics are kept.
 
-use crate::diagnosis::cause::pair::obeys_overrides;
+use crate::diagnosis::cause::mismatch::obeys_overrides;
 use crate::diagnosis::finding::{note, ok, wrong, Cause, Finding};
 use crate::diagnosis::observe::{Domain, Endpoint};
 use crate::format::{bytes, count, distinct, list};

@@ -1,6 +1,6 @@
 //! Whether a publisher or subscription copies its messages, and why.
 
-use crate::diagnosis::cause::pair::obstacle;
+use crate::diagnosis::cause::mismatch::obstacle;
 use crate::diagnosis::cause::topic::Topic;
 use crate::diagnosis::observe::Endpoint;
 use shoal_registry::{ArrayUse, HotQos, Kind};

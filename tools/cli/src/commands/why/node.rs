@@ -3,7 +3,7 @@
 use super::endpoints::process_sentence;
 use super::stages::{callback_time, thread_load};
 use crate::diagnosis::answer::Question;
-use crate::diagnosis::cause::pair::is_match;
+use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{full_name, Endpoint};

@@ -1,8 +1,8 @@
 //! Explains the state of a reader that matches its senders, and where an endpoint has lost messages.
 
 use super::busy::{blame, starvation};
+use super::mismatch::override_for;
 use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
-use super::pair::override_for;
 use super::replay::held_by_run;
 use super::Cause;
 use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};

@@ -1,7 +1,7 @@
 //! The endpoints of one topic or service, and the findings on a missing side and on each reader.
 
 use super::absent::MissingPeer;
-use super::pair::{ignores_its_own, is_match, obstacle};
+use super::mismatch::{ignores_its_own, is_match, obstacle};
 use super::{delivery, Cause};
 use crate::diagnosis::finding::{remark, Finding, Level, Verdict};
 use crate::diagnosis::names::is_builtin;
