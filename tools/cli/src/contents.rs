@@ -26,7 +26,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Whether the user gave one of these options.
+    /// Whether the user gave any of these options.
     pub fn is_given(&self) -> bool {
         !self.field.is_empty() || self.truncate_length.is_some() || self.full_length || self.no_arr
     }

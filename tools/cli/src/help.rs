@@ -1,4 +1,4 @@
-//! The help for the command line: examples for `--help`, the names that Tab offers, and the manual pages.
+//! Everything that describes the command line: examples for `--help`, Tab completion, and the manual pages.
 
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::Snapshot;
@@ -38,7 +38,7 @@ const TOPICS: &[Kind] = &[Kind::Publisher, Kind::Subscription];
 const NODES: &[Kind] = &[Kind::Node];
 const ALL: &[Kind] = &[Kind::Publisher, Kind::Subscription, Kind::Service, Kind::Client, Kind::Node];
 
-/// The arguments that name something that runs, by their commands and IDs.
+/// The arguments that Tab completes with running nodes or topics: command, argument ID, and the kinds to offer.
 const NAMES: [(&str, &str, &[Kind]); 14] = [
     ("why", "name", ALL),
     ("why", "node", NODES),
@@ -90,13 +90,14 @@ fn running(cli: Command, kinds: &[Kind]) -> Option<Vec<CompletionCandidate>> {
         _ if kinds == ALL => action_of(&detail.name).unwrap_or(&detail.name).to_owned(),
         _ => detail.name.clone(),
     });
-    // A shell would run some other characters.
+    // Names come from other processes, so offer only those without characters that a shell would interpret.
     let is_plain = |name: &String| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '/');
     let candidate = |name: String| CompletionCandidate::new(&name).hide(is_builtin(&name) || name.contains("/_"));
     Some(distinct(names.filter(is_plain)).into_iter().map(candidate).collect())
 }
 
-/// Where each shell looks for completions, below `share`, and the end of its script. zsh runs its file at the first Tab.
+/// For each shell: the folder below `share`, the file name, and text to append to the script. zsh loads its file only
+/// at the first Tab, so that file must also call the completer.
 const COMPLETIONS: [(&dyn EnvCompleter, &str, &str, &str); 3] = [
     (&Bash, "bash-completion/completions", "shoal", ""),
     (&Zsh, "zsh/site-functions", "_shoal", "_clap_dynamic_completer_shoal \"$@\"\n"),
@@ -111,13 +112,13 @@ pub struct PagesOptions {
 
 /// `shoal write-pages`: writes the manual pages and the shell completions. Packages install them.
 pub fn write_pages(command: Command, options: &PagesOptions) -> Result<(), Problem> {
-    clap_mangen::generate_to(public(command), made(options.share.join("man/man1"))?)?;
+    clap_mangen::generate_to(public(command), created_dir(options.share.join("man/man1"))?)?;
     // The scripts call `shoal` itself, which knows the running nodes and topics.
-    for (shell, folder, name, end) in COMPLETIONS {
+    for (shell, folder, name, suffix) in COMPLETIONS {
         let mut script = Vec::new();
         shell.write_registration(COMPLETE, "shoal", "shoal", "shoal", &mut script)?;
-        script.extend(end.bytes());
-        std::fs::write(made(options.share.join(folder))?.join(name), script)?;
+        script.extend(suffix.bytes());
+        std::fs::write(created_dir(options.share.join(folder))?.join(name), script)?;
     }
     Ok(())
 }
@@ -130,7 +131,7 @@ fn public(command: Command) -> Command {
     bare.args(command.get_arguments()).subcommand_required(true).subcommands(shown)
 }
 
-fn made(folder: PathBuf) -> Result<PathBuf, Problem> {
+fn created_dir(folder: PathBuf) -> Result<PathBuf, Problem> {
     std::fs::create_dir_all(&folder)?;
     Ok(folder)
 }

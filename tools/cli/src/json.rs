@@ -15,7 +15,6 @@ pub fn nobody(domain: &str) -> Value {
     })
 }
 
-/// The JSON for a whole snapshot.
 pub fn snapshot(s: &Snapshot) -> Value {
     let names = s.node_names();
     let endpoints: Vec<_> = s.live.iter().filter(|d| d.kind != Kind::Node).map(|d| endpoint(d, s, &names)).collect();
@@ -46,7 +45,6 @@ fn node(node: &Detail, s: &Snapshot) -> Value {
     json!({"name": full_name(node), "context": context, "pid": s.pid(node), "remote": s.is_remote(node)})
 }
 
-/// The JSON for a publisher, subscription, service or client.
 pub fn endpoint(d: &Detail, s: &Snapshot, names: &HashMap<SlotId, String>) -> Value {
     json!({
         "kind": kind(d.kind), "name": d.name, "type": d.type_name, "hash": d.type_hash.to_string(),

@@ -152,7 +152,7 @@ fn main() -> std::process::ExitCode {
         // The command has printed its answer already. Only the exit status is left to set.
         Err(no @ (Problem::DoNotArrive | Problem::BagsDiffer)) => no.exit_code(),
         Err(e) => {
-            // The reader of the errors may have closed its pipe too, and then only the status is left.
+            // Standard error may be a closed pipe too. The exit status still reports the failure.
             let _ = writeln!(std::io::stderr(), "shoal: {}", format::plain_lines(&e.to_string()));
             e.exit_code()
         }

@@ -1,4 +1,4 @@
-//! Names the right command for a command line that the parser has refused: a habit from `ros2`, or a typing mistake.
+//! Suggests the right command after a parse error, whether that comes from a `ros2` habit or from a typo.
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::Command;
@@ -68,7 +68,6 @@ pub fn hint(cli: &Command, error: &clap::Error, arguments: &[String]) -> Option<
     Some(hint.to_owned())
 }
 
-/// How to get a drawing into a file.
 pub const GRAPH: &str = "`shoal graph` prints to the standard output: shoal graph --svg > robot.svg";
 
 fn other_command(cli: &Command, words: &[String]) -> Option<String> {
@@ -94,8 +93,8 @@ fn other_command(cli: &Command, words: &[String]) -> Option<String> {
     let commands = cli.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
     let distances = commands.map(|name| (strsim::osa_distance(&first.to_lowercase(), name), name));
     let (distance, closest) = distances.min()?;
-    (distance <= 1 + usize::from(first.len() > 5))
-        .then(|| format!("did you mean: shoal {}", line(closest, &words[1..])))
+    let max_distance = if first.len() > 5 { 2 } else { 1 };
+    (distance <= max_distance).then(|| format!("did you mean: shoal {}", line(closest, &words[1..])))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The options that select a domain.
+//! The global options `--domain` and `--dir`: finds and opens the selected domain, and explains why it may look empty.
 
 use crate::diagnosis::cause::{isolation, network};
 use crate::diagnosis::observe::{Host, Snapshot};
@@ -30,7 +30,6 @@ impl Options {
         &self.domain
     }
 
-    /// The value of `--dir`.
     pub fn dir(&self) -> Option<&PathBuf> {
         self.dir.as_ref()
     }
@@ -58,7 +57,7 @@ impl Options {
         let Place { root, access } = self.place()?;
         let own = Observer::open(&root, access, self.domain());
         let is_empty = match &own {
-            // `doctor --watch` may have joined before the nodes of another user have started.
+            // Ignore our own context: `doctor --watch` may have joined before another user's nodes started.
             Ok(observer) => {
                 observer.contexts().iter().all(|it| it.life != ContextLife::Alive || it.pid == std::process::id())
             }
@@ -85,7 +84,7 @@ impl Options {
         Ok(isolation::sentences(&found))
     }
 
-    /// A sentence for each set of nodes that the user may miss in this domain.
+    /// A sentence for each set of nodes that the user may expect in this domain, but that is isolated from it.
     fn isolated_nodes(&self) -> Result<Vec<String>, Problem> {
         let place = self.place()?;
         let snapshot = self.observe().ok().map(|observer| Snapshot::take(&observer, self.domain()));
@@ -97,7 +96,7 @@ impl Options {
         Ok(isolation::sentences(&found))
     }
 
-    /// Prints [`isolated_nodes`](Self::isolated_nodes) to the standard error, which leaves JSON and pictures as they are.
+    /// Prints [`isolated_nodes`](Self::isolated_nodes) to standard error, so that JSON and SVG output stay valid.
     pub fn warn_of_isolated_nodes(&self) -> Result<(), Problem> {
         for sentence in self.isolated_nodes()? {
             eprintln!("{}", folded(&sentence, "shoal: ", width()).join("\n"));
@@ -106,7 +105,7 @@ impl Options {
     }
 }
 
-/// Warns of the variables that a node obeys or warns of, and that a command of `shoal` does not obey.
+/// Warns about environment variables that matter to a node, but that `shoal` ignores.
 fn warn_of_ignored_settings() {
     if ignored::asks_for_security() {
         eprintln!("shoal: {}", ignored::UNSECURED);

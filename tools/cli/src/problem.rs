@@ -85,10 +85,7 @@ pub enum Problem {
 }
 
 impl Problem {
-    /// The status is 1 if the command has worked and its answer is negative: `doctor` has found problems, `why` has
-    /// answered no, `diff` has found a difference, `record` had to stop early and the bag is whole, `play` has not sent
-    /// everything, `tail` or `echo` has waited in vain, or `validate` has found faults. The status is 2 if the command
-    /// has failed.
+    /// 1 if the command worked but its answer is negative, or `record` stopped early with an intact bag. Otherwise 2.
     pub fn exit_code(&self) -> ExitCode {
         match self {
             Problem::ProblemsFound(_)

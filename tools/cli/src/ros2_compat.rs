@@ -17,14 +17,13 @@ static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 pub struct CompatOption {
     pub long: &'static str,
     pub short: Option<char>,
-    /// How many values follow the option.
     pub values: RangeInclusive<usize>,
     pub handling: Handling,
 }
 
 /// What happens if such an option is given. The text is the reason, and what to use.
 pub enum Handling {
-    /// The result is what the user wants even without the option, so the command continues.
+    /// The command already does what the option asks for, so it only warns.
     NoEffect(&'static str),
     Refused(&'static str),
 }
@@ -44,7 +43,7 @@ pub trait CompatTable {
     const OPTIONS: &'static [CompatOption];
 }
 
-/// The options of a table that were given.
+/// The options of the table `T` that the user has given.
 pub struct CompatArgs<T>(Vec<&'static CompatOption>, PhantomData<T>);
 
 impl<T> CompatArgs<T> {

@@ -66,7 +66,7 @@ impl Options {
         for name in self.node.iter().map(|name| absolute(name)) {
             // The namespace of the node may be left out.
             let is_exact = snapshot.nodes().any(|node| full_name(node) == name);
-            let own = nodes(&|node| node == name || !is_exact && !name.is_empty() && node.ends_with(&name));
+            let own = nodes(&|node| node == name || (!is_exact && !name.is_empty() && node.ends_with(&name)));
             found.push(("node", name, with_peers(snapshot, own)));
         }
         for name in self.namespace.iter().map(|name| absolute(name)) {

@@ -47,7 +47,6 @@ impl log::Log for Warnings {
     fn flush(&self) {}
 }
 
-/// From now on the warnings go to stderr.
 pub fn show_warnings() {
     if log::set_logger(&Warnings).is_ok() {
         log::set_max_level(log::LevelFilter::Warn);

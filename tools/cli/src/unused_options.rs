@@ -6,8 +6,8 @@ use clap::ArgMatches;
 
 const FILE_COMMANDS: [&str; 5] = ["info", "tail", "diff", "validate", "repair"];
 
-/// A command, an option, and the options that need it. clap does not check `requires` if another option conflicts with
-/// the required one.
+/// Each entry has a command, an option, and the options that depend on it. clap's `requires` is not enough: it is not
+/// checked if another given option conflicts with the required one.
 const DEPENDENT: [(&str, &str, &[&str]); 4] = [
     ("play", "lock-step", &["wait-for", "leave-out", "step-timeout"]),
     ("record", "snapshot", &["snapshot-size"]),

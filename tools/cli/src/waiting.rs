@@ -1,4 +1,4 @@
-//! Explains why a command gets nothing, with the diagnosis of `shoal why`.
+//! Tells the user why `echo`, `record` or `play` still waits for a topic or node, with the diagnosis of `why`.
 
 use crate::diagnosis::answer::{Answer, Question, Subject};
 use crate::diagnosis::cause::isolation;
@@ -86,7 +86,7 @@ impl Awaited {
                 let host = Host::measure(place, CLOCK_WINDOW);
                 let narrowed = Question::new(&host, domain, topic, Some(node));
                 let question = if narrowed.topic().is_some() { narrowed } else { Question { node: None, ..narrowed } };
-                // The QoS of the command is not the user's to change.
+                // Drop the findings about this command's own QoS, which the user cannot change.
                 reasons(&question, place)
                     .into_iter()
                     .filter(|it| !matches!(it.cause, Cause::TooEarly | Cause::Unconfirmed))
@@ -107,7 +107,8 @@ pub fn reasons(question: &Question<'_>, place: &Place) -> Vec<Finding> {
     }
 }
 
-/// Reads only the domain itself unless something is missing, because a recorder may run among a thousand processes.
+/// The findings for the `names` that nothing provides. Scans the whole host only if a name is missing, because that is
+/// slow among a thousand processes.
 fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]) -> Vec<Finding> {
     let Ok(observer) = Observer::open(&place.root, place.access, domain) else { return Vec::new() };
     let snapshot = Snapshot::take(&observer, domain);

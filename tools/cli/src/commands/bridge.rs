@@ -22,10 +22,10 @@ pub struct Options {
 /// Returns only if the program cannot be started.
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let has = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
-    // Both programs print the status of all bridges, and only the one for DDS is in every package.
-    let name = if has("--dds") || has("--status") && program(DDS).is_absolute() { DDS } else { ZENOH };
-    // `--domain` and `--dir` before the word `bridge` apply to the bridge, too. Only the user sets SHOAL_DIR, because
-    // it turns off the warning of nodes with another /dev/shm.
+    // Either program can print the status of all bridges. Prefer the DDS one, which is in every package.
+    let name = if has("--dds") || (has("--status") && program(DDS).is_absolute()) { DDS } else { ZENOH };
+    // `--domain` and `--dir` before the word `bridge` apply to the bridge, too. SHOAL_DIR is set only if the user gave
+    // a directory, because it turns off the warning about nodes with another /dev/shm.
     let mut command = Command::new(program(name));
     command
         .env("ROS_DOMAIN_ID", place.domain())

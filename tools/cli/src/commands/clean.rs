@@ -31,7 +31,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut out = std::io::stdout().lock();
     let mut clean = true;
     for domain in domains {
-        for line in clear(&found, &domain, options.dry_run)? {
+        for line in clean_domain(&found, &domain, options.dry_run)? {
             for line in folded(&line, "", width()) {
                 writeln!(out, "{line}")?;
             }
@@ -44,7 +44,6 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The names of all domains of this user or group.
 pub fn names(place: &Place) -> Result<Vec<String>, Problem> {
     match domain_names(place, place.access) {
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -54,9 +53,9 @@ pub fn names(place: &Place) -> Result<Vec<String>, Problem> {
     }
 }
 
-fn clear(place: &Place, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
-    if let Some(deserted) = AbandonedDomain::find(&place.root, place.access, domain)? {
-        return clear_deserted(deserted, domain, dry_run);
+fn clean_domain(place: &Place, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
+    if let Some(abandoned) = AbandonedDomain::find(&place.root, place.access, domain)? {
+        return remove_abandoned(abandoned, domain, dry_run);
     }
     match Observer::open(&place.root, place.access, domain) {
         Ok(observer) => reap(place, &observer, domain, dry_run),
@@ -66,21 +65,21 @@ fn clear(place: &Place, domain: &str, dry_run: bool) -> Result<Vec<String>, Prob
     }
 }
 
-fn clear_deserted(deserted: AbandonedDomain, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
-    let path = deserted.path().to_owned();
-    let (files, size) = contents(&path);
+fn remove_abandoned(abandoned: AbandonedDomain, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
+    let path = abandoned.path().to_owned();
+    let (files, size) = count_and_size(&path);
     let what = format!("domain {domain}: {} with {} and {}", path.display(), count(files, "file"), bytes(size));
     if dry_run {
         return Ok(vec![format!("{what} would be removed: no process uses it")]);
     }
-    if deserted.remove().map_err(|source| Problem::Read { path, source })? {
+    if abandoned.remove().map_err(|source| Problem::Read { path, source })? {
         Ok(vec![format!("{what} removed: no process used it")])
     } else {
         Ok(vec![format!("domain {domain}: not removed: a process has just joined it")])
     }
 }
 
-fn contents(dir: &Path) -> (usize, u64) {
+fn count_and_size(dir: &Path) -> (usize, u64) {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     entries.fold((0, 0), |(n, size), entry| (n + 1, size + entry.metadata().map_or(0, |m| m.blocks() * 512)))
 }
@@ -91,7 +90,7 @@ fn reap(place: &Place, observer: &Observer, domain: &str, dry_run: bool) -> Resu
         return Ok(Vec::new());
     }
     if dry_run {
-        return Ok(dead.iter().map(|c| format!("{} would be removed", name(domain, c))).collect());
+        return Ok(dead.iter().map(|c| format!("{} would be removed", context_label(domain, c))).collect());
     }
     let Place { root, access } = place.clone();
     let registry = Registry::join(&JoinOptions { root, access, domain: domain.to_owned(), enclave: "/".to_owned() })?;
@@ -104,7 +103,7 @@ fn reap(place: &Place, observer: &Observer, domain: &str, dry_run: bool) -> Resu
             "removed"
         }
     };
-    Ok(dead.iter().map(|c| format!("{} {}", name(domain, c), outcome(c))).collect())
+    Ok(dead.iter().map(|c| format!("{} {}", context_label(domain, c), outcome(c))).collect())
 }
 
 fn dead(observer: &Observer) -> Vec<ContextView> {
@@ -113,6 +112,6 @@ fn dead(observer: &Observer) -> Vec<ContextView> {
     views
 }
 
-fn name(domain: &str, c: &ContextView) -> String {
+fn context_label(domain: &str, c: &ContextView) -> String {
     format!("domain {domain}: context {:016x} of killed process {}", c.id, c.pid)
 }

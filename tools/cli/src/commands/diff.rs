@@ -110,9 +110,11 @@ fn as_text(options: &Options, report: &DiffReport) -> Vec<String> {
             lines.extend(topic.deviations.get(&without_indices(field)).map(deviation));
         }
     }
-    for (name, topic) in report.topics.iter().filter(|_| options.deviations) {
-        lines.push(format!("{}: {}", label(name, topic), counts(topic)));
-        lines.extend(topic.deviations.values().map(deviation));
+    if options.deviations {
+        for (name, topic) in &report.topics {
+            lines.push(format!("{}: {}", label(name, topic), counts(topic)));
+            lines.extend(topic.deviations.values().map(deviation));
+        }
     }
     let topics = count(report.topics.len(), "topic");
     let mut verdict = match differences.len() {

@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 
 /// How many messages may wait while the output is slow, in addition to the latched messages.
 const QUEUE: u32 = 100;
-/// The longest queue, which is also that for a configured journal.
+/// The maximum queue depth. The subscription to a journal from `SHOAL_CONFIG` always has this depth.
 const MAX_QUEUE: u32 = 1 << 16;
 
 #[derive(clap::Args)]
@@ -97,7 +97,6 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     result
 }
 
-/// The name and hash of a type.
 type Type = (String, TypeHash);
 
 struct Echo<'a> {
@@ -110,6 +109,7 @@ struct Echo<'a> {
     reported_losses: u64,
 }
 
+/// The subscriptions and the decoder for one message type.
 struct Input {
     tap: Tap,
     decoder: Decoder,
@@ -128,8 +128,8 @@ impl Input {
     }
 }
 
-/// Call this after taking the first message of a journal. A subscription starts at most its depth before the end of the
-/// journal, and does not count the older messages as lost.
+/// Warns if older messages of a journal may have been skipped: a subscription starts at most `depth` messages before
+/// the journal's end, and does not count older ones as lost. Call this after taking the first message.
 fn warn_of_long_journal(subscription: &Subscription) -> Result<(), Problem> {
     let depth = subscription.qos().depth;
     let unread: u64 = subscription.bounds().lag()?.iter().map(|lag| lag.messages).sum();
@@ -143,7 +143,7 @@ fn warn_of_long_journal(subscription: &Subscription) -> Result<(), Problem> {
 }
 
 impl Echo<'_> {
-    /// `explanation` explains why no message comes.
+    /// Prints messages until stopped. `explanation` tells the user why nothing arrives; the first message cancels it.
     fn run(&mut self, explanation: DelayedExplanation) -> Result<(), Problem> {
         let mut explanation = Some(explanation);
         let stop = GuardCondition::new(self.node.context());
@@ -184,7 +184,7 @@ impl Echo<'_> {
         for input in self.inputs.values_mut().flatten() {
             for index in 0..input.tap.subscriptions().len() {
                 buffer.clear();
-                if has_printed && self.options.once || !input.take(index, buffer)? {
+                if (has_printed && self.options.once) || !input.take(index, buffer)? {
                     continue;
                 }
                 match self.options.contents.render(&input.decoder, buffer, self.options.json) {
@@ -213,7 +213,8 @@ impl Echo<'_> {
         for event in losses {
             event.take()?;
         }
-        if ready[0] {
+        let has_graph_changed = ready[0];
+        if has_graph_changed {
             self.subscribe(Start::Oldest)
         } else {
             Ok(())
@@ -304,11 +305,11 @@ impl Echo<'_> {
         Ok(closest(topic, names()).map(|(name, _)| format!("did you mean {name}?")).or(field))
     }
 
-    /// Reports the messages that were lost since the last call. The standard output has only messages, also with
-    /// `--json`.
+    /// Reports new losses on standard error, so that standard output has only messages, even with `--json`.
     fn report_losses(&mut self) {
         let total: u64 = self.inputs.values().flatten().map(|input| input.tap.lost()).sum();
-        let new = total.saturating_sub(std::mem::replace(&mut self.reported_losses, total));
+        let new = total.saturating_sub(self.reported_losses);
+        self.reported_losses = total;
         if new > 0 {
             let lost = count(new as usize, "message");
             eprintln!("{lost} skipped: the output or a bridge is slower than the topic, or /dev/shm is short");
@@ -322,7 +323,7 @@ fn queue_depth(publishers: &[FoundPublisher]) -> u32 {
     latched.fold(QUEUE, |sum, qos| sum.saturating_add(kept(qos.history, qos.depth))).min(MAX_QUEUE)
 }
 
-/// The first signal sets the returned flag and triggers `stop`, so that the node leaves the domain in order. A second
+/// The first signal sets the returned flag and triggers `stop`, so that the node leaves the domain cleanly. A second
 /// signal ends the process, because the main thread may be blocked on its output.
 fn stop_on_signals(stop: &Arc<GuardCondition>) -> std::io::Result<Arc<AtomicBool>> {
     let mut signals = Signals::new(ending_signals())?;

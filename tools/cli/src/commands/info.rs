@@ -75,7 +75,7 @@ fn size(info: &Info) -> u64 {
     info.files.iter().map(|(_, bytes)| bytes).sum()
 }
 
-/// The duration of the bag, in nanoseconds.
+/// In nanoseconds.
 fn duration(info: &Info) -> u64 {
     info.times.map_or(0, |(first, last)| last.saturating_sub(first))
 }
@@ -85,14 +85,14 @@ fn rate(info: &Info, topic: &TopicContents) -> Option<f64> {
     (topic.messages > 1 && duration(info) > 0).then(|| topic.messages as f64 * 1e9 / duration(info) as f64)
 }
 
-fn moment(time: u64) -> String {
+fn format_time(time: u64) -> String {
     let local = Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_zoned(TimeZone::system());
     format!("{} ({}.{:09})", local.strftime("%Y-%m-%d %H:%M:%S%.3f %Z"), time / 1_000_000_000, time % 1_000_000_000)
 }
 
 fn facts(path: &Path, info: &Info, lists_files: bool) -> Vec<String> {
-    let files = info.files.iter().filter(|_| lists_files);
-    let files = files.map(|(file, size)| ("file", Some(format!("{}, {}", file.display(), bytes(*size)))));
+    let files = if lists_files { &info.files[..] } else { &[] };
+    let files = files.iter().map(|(file, size)| ("file", Some(format!("{}, {}", file.display(), bytes(*size)))));
     let lost = info.losses.dropped.values().fold(0, |sum: u64, count| sum.saturating_add(*count));
     let failed = info.losses.failed.iter().map(|(topic, reason)| ("not recorded", Some(format!("{topic}: {reason}"))));
     let facts = [
@@ -100,8 +100,8 @@ fn facts(path: &Path, info: &Info, lists_files: bool) -> Vec<String> {
         ("storage", Some(info.storage.clone())),
         ("compression", info.compression.clone()),
         ("ROS", info.distribution.clone()),
-        ("start", info.times.map(|(first, _)| moment(first))),
-        ("end", info.times.map(|(_, last)| moment(last))),
+        ("start", info.times.map(|(first, _)| format_time(first))),
+        ("end", info.times.map(|(_, last)| format_time(last))),
         ("duration", Some(format!("{:.3} s", duration(info) as f64 / 1e9))),
         ("messages", Some(info.messages().to_string())),
         ("lost", (lost > 0).then(|| format!("{} while recording", count(lost as usize, "message")))),
@@ -134,7 +134,7 @@ fn topics(info: &Info) -> Vec<String> {
         row.extend(has_losses.then(|| info.losses.dropped.get(&topic.name).unwrap_or(&0).to_string()));
         table.row(row);
     }
-    // The files do not know a topic that has lost all of its messages.
+    // A topic whose messages were all lost is missing from the files, so it needs a row of its own.
     for (name, lost) in &info.losses.dropped {
         if info.topics.iter().all(|topic| topic.name != *name) {
             table.row(vec![name.clone(), "-".into(), "0".into(), "-".into(), lost.to_string()]);

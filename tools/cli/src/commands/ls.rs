@@ -1,6 +1,6 @@
 //! `shoal ls`: lists the nodes, topics and services of a domain, and their processes.
 //!
-//! The robot's own names come first. The topics and services that every node has get one line, unless `--all` is given.
+//! The robot's own names come first. The built-in ones, which every node has, share one line unless `--all` is given.
 
 use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::copies::{self, Copied};
@@ -62,18 +62,17 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         writeln!(out, "{}", format::indented_json(&all))?;
         return Ok(());
     }
-    for line in (Listing { s: &snapshot, copied: &copied, all: options.all, width: format::width() }).lines() {
+    for line in (Listing { snapshot: &snapshot, copied: &copied, all: options.all, width: format::width() }).lines() {
         writeln!(out, "{line}")?;
     }
     Ok(())
 }
 
 struct Listing<'a> {
-    s: &'a Snapshot,
+    snapshot: &'a Snapshot,
     copied: &'a [Copied],
     /// Whether the topics and services that every node has are listed, too.
     all: bool,
-    /// The maximum length of a line.
     width: usize,
 }
 
@@ -97,20 +96,20 @@ impl Listing<'_> {
     }
 
     fn is_shown(&self, name: &str) -> bool {
-        self.all || !is_builtin(name) && action_of(name).is_none()
+        self.all || (!is_builtin(name) && action_of(name).is_none())
     }
 
     fn heading(&self) -> Vec<String> {
-        let (s, width) = (self.s, self.width);
-        let alive = s.contexts.iter().filter(|c| c.view.life == ContextLife::Alive).count();
-        let nodes = s.nodes().count();
+        let (snapshot, width) = (self.snapshot, self.width);
+        let alive = snapshot.contexts.iter().filter(|c| c.view.life == ContextLife::Alive).count();
+        let nodes = snapshot.nodes().count();
         let parts = [
             format!("{} alive", count(alive, "context")),
             count(nodes, "node"),
-            count(s.live.len() - nodes, "endpoint"),
-            format!("{} of shared memory", bytes(s.memory)),
+            count(snapshot.live.len() - nodes, "endpoint"),
+            format!("{} of shared memory", bytes(snapshot.memory)),
         ];
-        let first = format!("domain {}   {}   layout {}", s.domain, s.path.display(), layout_version());
+        let first = format!("domain {}   {}   layout {}", snapshot.domain, snapshot.path.display(), layout_version());
         vec![fit(&first, width), fit(&parts.join(", "), width)]
     }
 
@@ -120,11 +119,11 @@ impl Listing<'_> {
         let columns = [("NODE", Left), ("PID", Right), ("PUB", Right), ("SUB", Right), ("SRV", Right), ("CLI", Right)];
         let mut table = Table::new(&columns, 0);
         let own = self.endpoints_of_nodes();
-        let mut nodes: Vec<&Detail> = self.s.nodes().collect();
+        let mut nodes: Vec<&Detail> = self.snapshot.nodes().collect();
         nodes.sort_by_key(|node| full_name(node));
         for node in nodes {
             let counts = own.get(&node.slot).copied().unwrap_or_default();
-            let pid = self.s.pid(node).map_or_else(|| "remote".to_owned(), |pid| pid.to_string());
+            let pid = self.snapshot.pid(node).map_or_else(|| "remote".to_owned(), |pid| pid.to_string());
             table.row([full_name(node), pid].into_iter().chain(counts.map(|n| n.to_string())).collect());
         }
         lines_of(&table, self.width)
@@ -133,7 +132,7 @@ impl Listing<'_> {
     /// How many publishers, subscriptions, services and clients each node has.
     fn endpoints_of_nodes(&self) -> HashMap<SlotId, [usize; 4]> {
         let mut own: HashMap<SlotId, [usize; 4]> = HashMap::new();
-        for endpoint in self.s.live.iter().filter(|it| self.is_shown(&it.name) || is_part(&it.name, SEND_GOAL)) {
+        for endpoint in self.snapshot.live.iter().filter(|it| self.is_shown(&it.name) || is_part(&it.name, SEND_GOAL)) {
             let column = match endpoint.kind {
                 Kind::Node => continue,
                 Kind::Publisher => 0,
@@ -149,9 +148,9 @@ impl Listing<'_> {
     }
 
     fn topics(&self) -> Vec<String> {
-        let names = self.s.node_names();
+        let names = self.snapshot.node_names();
         let mut out = Vec::new();
-        let topics = self.s.by_name([Kind::Publisher, Kind::Subscription]);
+        let topics = self.snapshot.by_name([Kind::Publisher, Kind::Subscription]);
         let has_types = |topic: &str| topics.keys().filter(|(other, _)| *other == topic).count() > 1;
         for ((topic, ty), endpoints) in topics.iter().filter(|((topic, _), _)| self.is_shown(topic)) {
             out.push(fit(&format!("topic {topic}   {ty}"), self.width));
@@ -162,7 +161,7 @@ impl Listing<'_> {
             let mut table = Table::new(&[("", Side::Left), ("", Side::Left), ("", Side::Left)], 1);
             for endpoint in endpoints {
                 let side = if endpoint.kind == Kind::Publisher { "  pub" } else { "  sub" };
-                let qos = format::qos(&endpoint.qos, self.s.knows_history(endpoint));
+                let qos = format::qos(&endpoint.qos, self.snapshot.knows_history(endpoint));
                 table.row(vec![side.to_owned(), owner(&names, endpoint), qos]);
             }
             out.extend(table.lines(self.width).split_off(1));
@@ -173,7 +172,7 @@ impl Listing<'_> {
         out
     }
 
-    /// A line for each topic whose messages are copied without need.
+    /// A line for each topic whose messages are copied although zero-copy would be possible.
     fn copies(&self) -> Vec<String> {
         let line = |copied: &Copied| {
             format::folded(&format!("{}; see docs/guides/zero-copy.md", copied.sentence()), "", self.width)
@@ -184,7 +183,7 @@ impl Listing<'_> {
     fn services(&self) -> Vec<String> {
         use Side::{Left, Right};
         let mut table = Table::new(&[("SERVICE", Left), ("TYPE", Left), ("SRV", Right), ("CLI", Right)], 0);
-        for ((name, ty), endpoints) in self.s.by_name([Kind::Service, Kind::Client]) {
+        for ((name, ty), endpoints) in self.snapshot.by_name([Kind::Service, Kind::Client]) {
             if self.is_shown(name) {
                 let of = |kind| endpoints.iter().filter(|e| e.kind == kind).count().to_string();
                 table.row(vec![name.to_owned(), fit(ty, self.width * 2 / 5), of(Kind::Service), of(Kind::Client)]);
@@ -196,9 +195,12 @@ impl Listing<'_> {
     /// One line for each action, instead of its three services and two topics.
     fn actions(&self) -> Vec<String> {
         use Side::{Left, Right};
+        if self.all {
+            return Vec::new();
+        }
         let mut table = Table::new(&[("ACTION", Left), ("TYPE", Left), ("SRV", Right), ("CLI", Right)], 0);
-        for ((name, ty), endpoints) in self.s.by_name([Kind::Service, Kind::Client]) {
-            if let Some(action) = strip_part(name, SEND_GOAL).filter(|_| !self.all) {
+        for ((name, ty), endpoints) in self.snapshot.by_name([Kind::Service, Kind::Client]) {
+            if let Some(action) = strip_part(name, SEND_GOAL) {
                 let of = |kind| endpoints.iter().filter(|e| e.kind == kind).count().to_string();
                 let ty = fit(ty.trim_end_matches("_SendGoal"), self.width / 2);
                 table.row(vec![action.to_owned(), ty, of(Kind::Service), of(Kind::Client)]);
@@ -209,7 +211,7 @@ impl Listing<'_> {
 
     /// One line that summarizes the topics and services that every node has.
     fn builtin(&self) -> Vec<String> {
-        let hidden = self.s.live.iter().filter(|d| d.kind != Kind::Node && !self.all && is_builtin(&d.name));
+        let hidden = self.snapshot.live.iter().filter(|d| d.kind != Kind::Node && !self.all && is_builtin(&d.name));
         let (topics, services): (Vec<&Detail>, Vec<&Detail>) =
             hidden.partition(|d| matches!(d.kind, Kind::Publisher | Kind::Subscription));
         if topics.is_empty() && services.is_empty() {
@@ -226,7 +228,7 @@ impl Listing<'_> {
         let columns = [("CONTEXT", Left), ("PID", Right), ("UID", Right), ("STATE", Left), ("NODES", Right)];
         let more = [("ENDPTS", Right), ("CLOSED", Right), ("MEMORY", Right), ("ENCLAVE", Left)];
         let mut table = Table::new(&[&columns[..], &more[..]].concat(), 8);
-        for c in &self.s.contexts {
+        for c in &self.snapshot.contexts {
             table.row(vec![
                 format!("{:016x}", c.view.id),
                 c.view.pid.to_string(),
@@ -245,8 +247,9 @@ impl Listing<'_> {
     fn hint(&self) -> Vec<String> {
         let narrow = "to list less: shoal ls NAME, shoal ls --node NODE, shoal ls --namespace NS";
         let help = "messages do not arrive? shoal why /topic; what else is wrong: shoal doctor";
-        let is_long = self.s.nodes().count() > MANY_NODES;
-        is_long.then_some(narrow).into_iter().chain([help]).map(|line| fit(line, self.width)).collect()
+        let is_long = self.snapshot.nodes().count() > MANY_NODES;
+        let hints = if is_long { vec![narrow, help] } else { vec![help] };
+        hints.into_iter().map(|line| fit(line, self.width)).collect()
     }
 }
 

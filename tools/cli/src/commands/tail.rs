@@ -1,4 +1,7 @@
 //! `shoal tail`: prints the messages of a file or bag as they are written, and reports how the recording ended.
+//!
+//! With the hidden option `--frames`, it serves a parent program instead: [`serve`] reads the same way, but writes the
+//! messages to a pipe in the binary format of `crate::frames`.
 
 use crate::format::{bytes, count, plain, plain_json};
 use crate::problem::Problem;
@@ -59,9 +62,9 @@ pub fn run(options: &Options) -> Result<(), Problem> {
         parent::drop_inherited_state()?;
     }
     let mut out = stdout().lock();
-    let mut feed = Feed::open(&options.file)?;
+    let mut reader = Feed::open(&options.file)?;
     if options.frames.is_some() {
-        return serve(&mut feed, options);
+        return serve(&mut reader, options);
     }
     if options.end_with_input {
         std::thread::Builder::new().name("input".into()).spawn(|| {
@@ -69,21 +72,21 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             std::process::exit(1)
         })?;
     }
-    if options.timeout.is_some() && !feed.follows() {
+    if options.timeout.is_some() && !reader.follows() {
         no_effect("--timeout", "only one MCAP file or bag is followed, and this input is read as it is now");
     }
     let mut last_printed = Instant::now();
-    let mut unseen = options.topic.clone();
+    let mut unseen_topics = options.topic.clone();
     let mut printer = MessagePrinter { options, decoders: Decoders::default(), errors: HashMap::new(), decoded: 0 };
     loop {
-        let budget = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
-        let next = feed.next(budget)?;
-        print_warnings(feed.take_warnings());
+        let time_left = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
+        let next = reader.next(time_left)?;
+        print_warnings(reader.take_warnings());
         let outcome = match next {
             Next::Message(message) => {
                 let topic = &message.channel.topic;
                 if options.selects(topic) {
-                    unseen.retain(|wanted| !is_named(topic, wanted));
+                    unseen_topics.retain(|wanted| !is_named(topic, wanted));
                     writeln!(out, "{}", printer.text(&message))?;
                     last_printed = Instant::now();
                 }
@@ -95,16 +98,16 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             writeln!(out, "{}", json!({ "outcome": name(outcome) }))?;
         }
         let file = options.file.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(" ");
-        print_gaps(&feed, options);
-        for topic in &unseen {
+        print_gaps(&reader, options);
+        for topic in &unseen_topics {
             eprintln!("{}", plain(&format!("{file} has no message of {topic}; `shoal info {file}` lists its topics")));
         }
         return match outcome {
             Outcome::Broken => {
-                let whole = count(feed.messages() as usize, "message");
+                let whole = count(reader.messages() as usize, "message");
                 Err(Problem::NotClosed { path: file.into(), count: whole })
             }
-            Outcome::TimedOut => Err(Problem::TimedOut(if feed.knows_its_writer() {
+            Outcome::TimedOut => Err(Problem::TimedOut(if reader.knows_its_writer() {
                 "the recorder still runs"
             } else {
                 "this file does not say whether its recorder still runs"
@@ -117,34 +120,35 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     }
 }
 
-/// Answers "ready" first. Then answers each line of the standard input with all messages that are in the file, and the
-/// reason why there are no more. The client does the waiting, and slows this process down by not reading.
-fn serve(feed: &mut Feed, options: &Options) -> Result<(), Problem> {
-    // `Stdout` would search each message for line breaks.
+/// Serves a parent program. After an initial "ready", each line on standard input is a request. The response has all
+/// new messages of the file, followed by the reason why there are no more. This function never waits for messages: the
+/// client polls, and applies backpressure by not reading.
+fn serve(reader: &mut Feed, options: &Options) -> Result<(), Problem> {
+    // Bypass `Stdout`, whose line buffering would scan each message for line breaks.
     let mut out = BufWriter::with_capacity(1 << 16, File::from(stdout().as_fd().try_clone_to_owned()?));
     frames::end(&mut out, Ok(name(Outcome::Ready)))?;
     let mut has_ended = false;
     for _ in stdin().lines().map_while(Result::ok) {
         let end = loop {
-            match feed.try_next() {
+            match reader.try_next() {
                 Ok(Next::Message(message)) if !options.selects(&message.channel.topic) => {}
                 Ok(Next::Message(message)) => frames::message(&mut out, &message)?,
                 Ok(Next::Nothing(outcome)) => break Ok(outcome),
                 Err(error) => break Err(error.to_string()),
             }
         };
-        print_warnings(feed.take_warnings());
+        print_warnings(reader.take_warnings());
         if !has_ended && matches!(end, Ok(Outcome::EndOfStream | Outcome::Broken)) {
             has_ended = true;
-            print_gaps(feed, options);
+            print_gaps(reader, options);
         }
         frames::end(&mut out, end.map(name))?;
     }
     Ok(())
 }
 
-fn print_gaps(feed: &Feed, options: &Options) {
-    print_warnings(feed.gaps(|topic| options.selects(topic)));
+fn print_gaps(reader: &Feed, options: &Options) {
+    print_warnings(reader.gaps(|topic| options.selects(topic)));
 }
 
 fn print_warnings(warnings: Vec<String>) {
@@ -172,13 +176,11 @@ pub fn name(outcome: Outcome) -> &'static str {
     }
 }
 
-/// Formats messages as the options ask.
 struct MessagePrinter<'a> {
     options: &'a Options,
     decoders: Decoders,
     /// The last reason why a message of each topic could not be decoded. A reason that repeats is reported once.
     errors: HashMap<String, String>,
-    /// How many messages were decoded.
     decoded: u64,
 }
 
@@ -190,7 +192,8 @@ impl MessagePrinter<'_> {
             return summary;
         }
         // The fields are appended as text, because `serde_json` would sort them by name.
-        match (self.fields(message), summary.strip_suffix('}').filter(|_| json)) {
+        let unclosed_object = if json { summary.strip_suffix('}') } else { None };
+        match (self.fields(message), unclosed_object) {
             (fields, Some(object)) => format!("{object},\"message\":{}}}", fields.as_deref().unwrap_or("null")),
             (Some(fields), None) => format!("# {summary}\n{fields}\n---"),
             (None, None) => format!("# {summary}"),
@@ -201,7 +204,9 @@ impl MessagePrinter<'_> {
         let decoder = self.decoders.get(&message.channel).map_err(ToString::to_string);
         let fields =
             decoder.and_then(|decoder| self.options.contents.render(decoder, &message.data, self.options.json));
-        self.decoded += u64::from(fields.is_ok());
+        if fields.is_ok() {
+            self.decoded += 1;
+        }
         if let Err(reason) = &fields {
             let topic = &message.channel.topic;
             if self.errors.insert(topic.clone(), reason.clone()).as_ref() != Some(reason) {

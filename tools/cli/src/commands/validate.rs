@@ -25,6 +25,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     let unreadable: Vec<_> = errors.iter().map(ToString::to_string).collect();
     let [missing, unlisted] =
         [&bag.missing, &bag.unlisted].map(|paths| paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>());
+    // `short_copy` and `shortfall` report a file, or the whole bag, with less data than `metadata.yaml` lists.
     let mut notes: Vec<_> = found.iter().filter_map(|contents| bag.short_copy(contents)).collect();
     let shortfall = bag.shortfall(&found);
     notes.extend(shortfall.clone());
@@ -57,13 +58,15 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             eprintln!("{}", plain(note));
         }
     }
-    errors.into_iter().next().map_or(Ok(()), Err)?;
+    if let Some(error) = errors.into_iter().next() {
+        return Err(error);
+    }
     let is_wrong = |contents: &&Contents| {
         let is_incomplete = !contents.is_whole() || contents.repair_mark.is_some();
-        contents.fault_count > 0 || bag.short_copy(contents).is_some() || options.strict && is_incomplete
+        contents.fault_count > 0 || bag.short_copy(contents).is_some() || (options.strict && is_incomplete)
     };
     match found.iter().filter(is_wrong).count() + missing.len() {
-        0 if shortfall.is_some() || options.strict && bag.has_repair_mark => {
+        0 if shortfall.is_some() || (options.strict && bag.has_repair_mark) => {
             Err(Problem::NotWhole("the bag is".into()))
         }
         0 => Ok(()),
@@ -112,7 +115,6 @@ fn text(contents: &Contents, bag: &Files) -> String {
     lines.iter().map(|line| format!("{}\n", plain(line))).collect::<String>() + &faults(contents)
 }
 
-/// The faults of a file, one per line.
 pub fn faults(contents: &Contents) -> String {
     let mut lines: Vec<_> =
         contents.faults.iter().map(|fault| format!("  byte {}: {}\n", fault.at, plain(&fault.what))).collect();

@@ -15,7 +15,6 @@ const MIN_BYTES_PER_SECOND: f64 = 20e6;
 /// A publisher that has been silent for this many of its mean periods counts as stopped.
 const MAX_SILENT_PERIODS: u64 = 10;
 
-/// The messages of one publisher that are copied.
 pub struct Copied {
     pub topic: String,
     pub size: u32,
@@ -51,7 +50,7 @@ fn find(observer: &Observer, snapshot: &Snapshot, sent: impl Fn(&Detail) -> Opti
         for sender in senders {
             let readers = readers.iter().filter(|reader| is_match(sender, reader)).count();
             let copied = |(per_second, size)| Copied { topic: topic.to_owned(), size, per_second, readers };
-            found.extend(sent(sender).filter(|_| readers > 0).map(copied));
+            found.extend(sent(sender).map(copied));
         }
     }
     found.retain(|copied: &Copied| copied.bytes_per_second() >= MIN_BYTES_PER_SECOND);
@@ -71,8 +70,8 @@ pub fn on_average(observer: &Observer, snapshot: &Snapshot) -> Vec<Copied> {
 
 /// The mean rate in Hz; `None` if the publisher has stopped.
 fn average(total: u64, newest: &SamplePreview, since: u64) -> Option<f64> {
-    let pause = newest.sent_at.saturating_sub(since) / total.max(1);
-    (pause > 0 && newest.age() < MAX_SILENT_PERIODS * pause).then(|| 1e9 / pause as f64)
+    let period = newest.sent_at.saturating_sub(since) / total.max(1);
+    (period > 0 && newest.age() < MAX_SILENT_PERIODS * period).then(|| 1e9 / period as f64)
 }
 
 /// A finding for each topic whose messages were copied between the two measurements.

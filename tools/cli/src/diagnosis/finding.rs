@@ -1,4 +1,5 @@
-//! A problem that `doctor`, `why`, `top` or `graph` reports, with its cause and its fix.
+//! A problem that `doctor`, `why`, `top` or `graph` reports, with its cause and its fix. [`ok`], [`remark`], [`note`]
+//! or [`wrong`] creates it, and builders add the topic (`on`), the nodes (`of`) and the verdict (`means`).
 
 use serde_json::{json, Value};
 use shoal_rmw::tools::QosOverride;
@@ -74,7 +75,6 @@ pub struct Finding {
     pub verdict: Verdict,
     /// The name of the topic or service, if the finding is about one.
     pub name: Option<String>,
-    /// The nodes that the finding is about.
     pub nodes: Vec<String>,
     pub what: String,
     /// A shorter form of `what` for `top` and `graph`.
@@ -139,7 +139,6 @@ impl Finding {
         (self.level, self.cause)
     }
 
-    /// The short form of the finding if it has one, or else the full text.
     pub fn summary(&self) -> &str {
         self.brief.as_ref().unwrap_or(&self.what)
     }
@@ -157,12 +156,12 @@ pub fn ok(what: impl Into<String>) -> Finding {
     Finding::new(Level::Ok, Verdict::Yes, what, "")
 }
 
-/// It means "Yes, but", unless it gets another verdict.
+/// A finding of the level `Note`. Its verdict defaults to "Yes, but".
 pub fn note(what: impl Into<String>, advice: impl Into<String>) -> Finding {
     Finding::new(Level::Note, Verdict::YesBut, what, advice)
 }
 
-/// A fact without advice. It means "Yes, but", unless it gets another verdict.
+/// A fact without advice. Its verdict defaults to "Yes, but".
 pub fn remark(what: impl Into<String>) -> Finding {
     Finding::new(Level::Remark, Verdict::YesBut, what, "")
 }
@@ -172,7 +171,7 @@ pub fn guess(fact: &str, guess: &str, advice: &str) -> Finding {
     Finding { is_guess: true, ..note(format!("{fact}. A guess: {guess}"), advice) }
 }
 
-/// A fault. It means "No", unless it gets another verdict.
+/// A fault. Its verdict defaults to "No".
 pub fn wrong(what: impl Into<String>, advice: impl Into<String>) -> Finding {
     Finding::new(Level::Wrong, Verdict::No, what, advice)
 }
@@ -187,7 +186,7 @@ pub fn joined(findings: Vec<Finding>) -> Vec<Finding> {
     let mut joined: Vec<(Finding, usize)> = Vec::new();
     for finding in findings {
         let same = |known: &Finding| {
-            let is_about = known.name == finding.name || !known.nodes.is_empty() && known.nodes == finding.nodes;
+            let is_about = known.name == finding.name || (!known.nodes.is_empty() && known.nodes == finding.nodes);
             known.cause != Cause::Other && known.cause == finding.cause && is_about
         };
         match joined.iter_mut().find(|(known, _)| same(known)) {
@@ -214,7 +213,7 @@ pub fn joined(findings: Vec<Finding>) -> Vec<Finding> {
     merged.collect()
 }
 
-/// The kind of a finding. The order is that of a message's way, so the first stage that fails sorts first.
+/// The kind of a finding. The order follows a message's path, so the first stage that fails sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
@@ -309,7 +308,6 @@ impl Cause {
         matches!(self, Cause::SlowReader | Cause::Memory)
     }
 
-    /// Whether a publisher sends nothing.
     pub fn is_silence(self) -> bool {
         matches!(self, Cause::Overdue | Cause::Quiet | Cause::Silent)
     }

@@ -1,4 +1,4 @@
-//! The paths of a topic's data through the nodes before it, with the time at each hop.
+//! Traces a topic's data upstream, from each publisher to its node's inputs, and measures the latency of each hop.
 
 use super::cause::topic::Topic;
 use super::names::is_builtin;
@@ -28,7 +28,7 @@ impl Hop<'_> {
     }
 }
 
-/// Hops from a source on. A path begins at a publisher without an input, or one that is remote or runs on an older release.
+/// Hops in the order of the data flow, from a publisher that has no input, is remote, or runs an older release.
 pub type Path<'a> = Vec<Hop<'a>>;
 
 /// For each input of a topic's busiest publisher, the slowest path that leads through it. The slowest comes first.
@@ -52,7 +52,7 @@ impl<'a> Search<'a> {
                 paths.push(path);
             }
         }
-        // How long an input lies unused before a timer fires is no delay of the path.
+        // If a timer publishes the output, the time until that timer fires does not count as latency.
         let delay = |hop: &Hop<'_>| if hop.is_in_callback { hop.total() } else { hop.in_queue };
         paths.sort_by_key(|path| Reverse(path.iter().map(delay).fold(0, u64::saturating_add)));
         self.slowest.insert(&output.detail.name, Some(paths.first().cloned().unwrap_or_default()));
@@ -74,7 +74,7 @@ fn busiest<'a>(senders: &[Endpoint<'a>]) -> Option<Endpoint<'a>> {
     publishers.max_by(|a, b| a.sent().per_second.total_cmp(&b.sent().per_second)).copied()
 }
 
-/// A hop for each input in whose callback the output is published, and for each other input of its node that streams.
+/// A hop for each input whose callback publishes the output, and for each other active input of the same node.
 fn hops_to<'a>(output: Endpoint<'a>) -> Vec<Hop<'a>> {
     let is_data = |end: &Endpoint<'_>| {
         let is_of_process = end.detail.ctx_id == output.detail.ctx_id;
@@ -86,7 +86,7 @@ fn hops_to<'a>(output: Endpoint<'a>) -> Vec<Hop<'a>> {
         let is_own = |end: Endpoint<'_>| end.detail.node == output.detail.node;
         let is_heartbeat = input.domain.endpoints(Kind::Publisher, &input.detail.name).any(is_own);
         let is_stream = is_own(input) && input.received().taken > 0 && !is_heartbeat;
-        let in_queue = input.received().age.filter(|_| is_in_callback || is_stream)?;
+        let in_queue = if is_in_callback || is_stream { input.received().age? } else { return None };
         Some(Hop { input, output, in_queue, in_node: delay, is_in_callback })
     };
     output.domain.all(Kind::Subscription).filter(is_data).filter_map(hop).collect()

@@ -21,15 +21,15 @@ pub fn is_generated(node: &str, pid: Option<u32>) -> bool {
     let Some((start, suffix)) = node.rsplit_once('_') else { return false };
     let is_pid = pid.is_some_and(|pid| suffix == pid.to_string());
     let is_long_number = suffix.len() >= 8 && suffix.chars().all(|c| c.is_ascii_hexdigit());
-    is_pid || is_long_number || start.ends_with("/static_transform_publisher") && suffix.len() == 16
+    is_pid || is_long_number || (start.ends_with("/static_transform_publisher") && suffix.len() == 16)
 }
 
-/// Whether `node` has the generated name that the next start of `earlier` would have.
+/// Whether `node` and `earlier` are generated names with the same prefix, as after a restart of one program.
 pub fn is_new_name_of(node: &str, pid: Option<u32>, earlier: &str) -> bool {
     let (Some((start, _)), Some((earlier_start, suffix))) = (node.rsplit_once('_'), earlier.rsplit_once('_')) else {
         return false;
     };
-    // The PID of the earlier process is no longer known.
+    // The PID of the earlier process is no longer known, so assume that a numeric suffix was that PID.
     let earlier_pid = suffix.parse().ok();
     start == earlier_start && is_generated(node, pid) && is_generated(earlier, earlier_pid)
 }

@@ -3,7 +3,6 @@
 use super::observe::Endpoint;
 use shoal_registry::Kind;
 
-/// What a node is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     /// A part of the robot.
@@ -41,8 +40,8 @@ impl Role {
         }
     }
 
-    /// The role of a subscription's node. A recorder with another name is known by its process or its services. All
-    /// other endpoints do a part of the robot's work, also those of a player or of `ros2 topic pub`.
+    /// The role of an endpoint. Only a subscription can be a watcher: even the publishers of a player or of `ros2 topic
+    /// pub` count as part of the robot. A renamed recorder is recognized by its process or its services.
     pub fn of(end: Endpoint<'_>) -> Role {
         if end.detail.kind != Kind::Subscription {
             return Role::Node;

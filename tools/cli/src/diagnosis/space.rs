@@ -24,7 +24,6 @@ impl Space {
         Space { size: stat.blocks() * block, free: stat.blocks_available() * block }
     }
 
-    /// Whether there is hardly room for another message.
     fn is_full(self) -> bool {
         self.free < MIN_FREE_BYTES.max(self.size / 100)
     }
@@ -41,7 +40,7 @@ pub fn full(root: &Path, host: &Host) -> Option<Finding> {
             bytes(space.size),
             culprit(host, space)
         );
-        wrong(what, larger(root)).cause(Cause::Full)
+        wrong(what, advice_to_enlarge(root)).cause(Cause::Full)
     })
 }
 
@@ -51,13 +50,13 @@ pub fn room(root: &Path, space: Space) -> Option<Finding> {
     match space.free {
         _ if space.is_full() => None,
         free if free < LOW_SPACE_BYTES => {
-            Some(note(format!("{what}, which a few images fill"), larger(root)).cause(Cause::LittleSpace))
+            Some(note(format!("{what}, which a few images fill"), advice_to_enlarge(root)).cause(Cause::LittleSpace))
         }
         _ => Some(ok(what)),
     }
 }
 
-fn larger(root: &Path) -> String {
+fn advice_to_enlarge(root: &Path) -> String {
     let root = root.display();
     format!("make it larger: mount -o remount,size=50% {root} (docker run --shm-size=1g); or delete what is not needed")
 }
@@ -65,13 +64,13 @@ fn larger(root: &Path) -> String {
 /// The end of a sentence that names the nodes with the most memory, or that other programs use the space.
 fn culprit(host: &Host, space: Space) -> String {
     let contexts = host.domains.iter().flat_map(|d| d.snapshot.contexts.iter().map(move |context| (d, context)));
-    let Some((domain, most)) = contexts.max_by_key(|(_, context)| context.memory) else { return String::new() };
+    let Some((domain, largest)) = contexts.max_by_key(|(_, context)| context.memory) else { return String::new() };
     let used = space.size - space.free;
     let ours: u64 = host.domains.iter().map(|domain| domain.snapshot.memory).sum();
     if ours < used / 2 {
         return format!(": {} there do not belong to ROS nodes", bytes(used - ours));
     }
-    format!(": {} uses {}", nodes(domain, most.view.id), bytes(most.memory))
+    format!(": {} uses {}", nodes(domain, largest.view.id), bytes(largest.memory))
 }
 
 fn nodes(domain: &Domain, context: u64) -> String {

@@ -1,4 +1,4 @@
-//! The tree of coordinate frames that the publishers of a topic `tf` and of its `tf_static` form.
+//! Builds the tree of coordinate frames from the transforms that were seen on a namespace's `tf` and `tf_static`.
 
 use super::cause::clock::{BadStamp, MAX_CLOCK_OFFSET};
 use super::observe::{is_overdue, Domain, Endpoint, Pose, SimTime, Stamp, Transform};
@@ -37,7 +37,7 @@ impl Edge<'_> {
     }
 }
 
-/// A transform that tf2 ignores.
+/// A transform that tf2 would ignore.
 pub struct Rejected<'a> {
     pub parent: String,
     pub child: String,
@@ -82,16 +82,18 @@ impl<'a> Tree<'a> {
         for ((child, parent), reason) in &seen.rejected {
             self.rejected.push(Rejected { parent: parent.clone(), child: child.clone(), publisher, reason });
         }
+        // Unread messages hide no frames if the publisher is steady and every message has the same frames.
+        let is_mostly_unread = seen.unread > seen.messages;
         let has_same_frames = seen.frames.values().all(|frame| frame.messages == seen.messages);
-        if seen.messages == 0 || seen.unread > seen.messages && (publisher.has_bursts() || !has_same_frames) {
+        if seen.messages == 0 || (is_mostly_unread && (publisher.has_bursts() || !has_same_frames)) {
             self.unseen.push(publisher);
         }
         let sim_time = SimTime::of(publisher.domain);
         let mut distributions = publisher.domain.all(Kind::Node).filter_map(Endpoint::distribution);
-        let is_strict = distributions.any(|name| !["humble", "jazzy"].contains(&name));
+        let checks_quaternions = distributions.any(|name| !["humble", "jazzy"].contains(&name));
         for frame in seen.current() {
             let Transform { parent, child, pose, is_normalized, .. } = frame.transform.clone();
-            if is_strict && !is_normalized {
+            if checks_quaternions && !is_normalized {
                 let reason = "its quaternion does not have the length 1";
                 self.rejected.push(Rejected { parent, child, publisher, reason });
                 continue;
@@ -113,7 +115,6 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// The nodes with a publisher that has sent nothing.
     pub fn silent_nodes(&self) -> Vec<String> {
         distinct(self.silent.iter().map(|publisher| publisher.node()))
     }
@@ -122,7 +123,6 @@ impl<'a> Tree<'a> {
         self.edges.iter().flat_map(|edge| [edge.parent.as_str(), edge.child.as_str()]).collect()
     }
 
-    /// The frames without a parent.
     pub fn roots(&self) -> Vec<String> {
         let mut frames = self.frames();
         for edge in &self.edges {
@@ -131,19 +131,19 @@ impl<'a> Tree<'a> {
         frames.into_iter().map(str::to_owned).collect()
     }
 
-    /// The frames that have no way up to a root.
+    /// The frames that no root leads to: they are in a cycle, or below one.
     pub fn in_circles(&self) -> Vec<String> {
         let mut rest = self.frames();
-        let mut next: Vec<String> = self.roots();
-        while let Some(frame) = next.pop() {
+        let mut stack: Vec<String> = self.roots();
+        while let Some(frame) = stack.pop() {
             if rest.remove(frame.as_str()) {
-                next.extend(self.edges.iter().filter(|edge| edge.parent == frame).map(|edge| edge.child.clone()));
+                stack.extend(self.edges.iter().filter(|edge| edge.parent == frame).map(|edge| edge.child.clone()));
             }
         }
         rest.into_iter().map(str::to_owned).collect()
     }
 
-    /// For each frame whose sources overwrite each other, the edges of those.
+    /// For each frame whose sources overwrite each other, the competing edges.
     pub fn conflicts(&self) -> Vec<Vec<&Edge<'a>>> {
         let sources = self.edges.chunk_by(|a, b| a.child == b.child);
         let mut conflicts: Vec<Vec<_>> = sources.map(|all| all.iter().filter(|it| it.is_current()).collect()).collect();

@@ -1,4 +1,4 @@
-//! Compares a reading with the expectations.
+//! Compares a reading (one poll of the domain by the `Meter`) with the expectations, and returns the violations.
 
 use super::file::{Expectations, Limits};
 use super::meter::{Meter, Reading, TopicReading, WINDOW};
@@ -9,10 +9,10 @@ use crate::problem::Problem;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A rate is measured for as long as this many messages may take.
+/// The window for a rate is long enough for this many messages at the `min-rate`.
 const MESSAGES_PER_RATE: f64 = 10.0;
 
-/// The times between two readings.
+/// The bounds of the time between two readings.
 const MIN_PERIOD: Duration = Duration::from_millis(10);
 pub const MAX_PERIOD: Duration = Duration::from_millis(250);
 
@@ -22,7 +22,7 @@ pub enum Part {
     Topic,
 }
 
-/// A node or topic with its name, and the key of the file that it violates or the cause of its fault.
+/// Identifies a violation: node or topic, its name, and either the violated TOML key or the cause of the fault.
 pub type Subject = (Part, String, String);
 
 pub type Violations = BTreeMap<Subject, Finding>;
@@ -33,7 +33,7 @@ pub fn meter(place: &place::Options, expectations: &Expectations) -> Result<Mete
     Meter::new(place, expectations.topics.iter().map(|(name, limits)| (name.clone(), window(limits).max(WINDOW))))
 }
 
-/// The time between two readings, with which a gap is found within one and a half times its limit.
+/// The time between two readings: half of the smallest gap limit, so a gap is noticed within 1.5 times its limit.
 pub fn period(expectations: &Expectations) -> Duration {
     let gaps = expectations.topics.values().flat_map(|limits| limits.max_gap.iter().chain(limits.transforms.values()));
     gaps.min().map_or(MAX_PERIOD, |gap| (*gap / 2).clamp(MIN_PERIOD, MAX_PERIOD))
@@ -96,10 +96,10 @@ fn of_topic(name: &str, limits: &Limits, topic: &TopicReading) -> Vec<(&'static 
         let has = if flow.silence > flow.gap { "has had" } else { "had" };
         found
             .push(("max-gap", format!("{name} {has} no message for {} (max-gap: {})", latency(gap), latency(max_gap))));
-    } else if let Some(least) = limits.min_rate.filter(|least| flow.best_rate < *least) {
-        found.push(("min-rate", format!("{name} has {} messages per second (min-rate: {least})", rate(flow.rate))));
+    } else if let Some(min_rate) = limits.min_rate.filter(|min_rate| flow.best_rate < *min_rate) {
+        found.push(("min-rate", format!("{name} has {} messages per second (min-rate: {min_rate})", rate(flow.rate))));
     }
-    if let Some((_, what)) = found.first_mut().filter(|_| *may_be_bypassed) {
+    if let (Some((_, what)), true) = (found.first_mut(), *may_be_bypassed) {
         *what += ", not counting intra-process messages: all its subscriptions are in the process of its publisher";
     }
     if let Some((node, age)) = age.as_ref().filter(|(_, age)| *age > max_age) {

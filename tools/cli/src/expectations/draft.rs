@@ -1,4 +1,4 @@
-//! Writes a first file with expectations, from what a healthy robot does for some time.
+//! `doctor --write-expectations`: measures a healthy robot, and generates a file with limits that it meets.
 
 use super::check::MAX_PERIOD;
 use super::faults::faults;
@@ -17,7 +17,8 @@ use shoal_rmw::action_names::is_of_action;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// The limits leave room for a busier computer: a share of the lowest rate, and a multiple of the longest times.
+/// Margins for a busier computer: `min-rate` is this fraction of the lowest rate, and time limits are this multiple of
+/// the longest time, but at least `MIN_SECONDS`.
 const RATE_SHARE: f64 = 0.7;
 const TIME_FACTOR: f64 = 3.0;
 const MIN_SECONDS: f64 = 0.5;
@@ -41,7 +42,7 @@ impl Worst {
         Worst { rate: f64::INFINITY, gap: 0, age: None, rate_without_one: 0.0, transforms: Gaps::new() }
     }
 
-    /// A transform that appears only now has been missing for the `elapsed` ns.
+    /// Adds a reading. A transform that appears for the first time counts as missing for all `elapsed` ns so far.
     fn add(&mut self, topic: &TopicReading, elapsed: u64) {
         self.rate = self.rate.min(topic.flow.best_rate);
         self.gap = self.gap.max(topic.flow.gap).max(topic.flow.silence);
@@ -56,43 +57,43 @@ impl Worst {
 
 /// What runs in a domain at one moment.
 #[derive(Default)]
-struct Parts {
+struct Inventory {
     nodes: BTreeSet<String>,
     /// The other nodes of the robot, each with the reason why the file does not expect it.
     left_out: BTreeMap<String, &'static str>,
     /// The topics that the nodes of this computer get from a node.
     topics: BTreeSet<String>,
-    /// Those that a restart may take away, each with the reason.
+    /// The topics that might be absent after a restart, each with the reason.
     left_out_topics: BTreeMap<String, &'static str>,
 }
 
-impl Parts {
-    fn of(place: &place::Options) -> Result<Parts, Problem> {
+impl Inventory {
+    fn of(place: &place::Options) -> Result<Inventory, Problem> {
         // Fails with the reason if the domain cannot be read.
         place.observe()?;
         let host = Host::measure(&place.place()?, Duration::ZERO);
-        Ok(host.shown(place.domain()).map(Parts::of_domain).unwrap_or_default())
+        Ok(host.shown(place.domain()).map(Inventory::of_domain).unwrap_or_default())
     }
 
-    fn of_domain(domain: &Domain) -> Parts {
-        let mut parts = Parts::default();
+    fn of_domain(domain: &Domain) -> Inventory {
+        let mut inventory = Inventory::default();
         for node in domain.all(Kind::Node).filter(|node| !is_watcher(*node) && !node.detail.name.starts_with('_')) {
             let name = node.detail.full_name();
             if node.is_remote() {
-                parts.left_out.insert(name, "it is remote");
+                inventory.left_out.insert(name, "it is remote");
             } else if is_generated(&name, node.pid()) {
-                parts.left_out.insert(name, GENERATED);
+                inventory.left_out.insert(name, GENERATED);
             } else if is_inactive(domain, &name) {
-                parts.left_out.insert(name, INACTIVE);
+                inventory.left_out.insert(name, INACTIVE);
             } else {
-                parts.nodes.insert(name);
+                inventory.nodes.insert(name);
             }
         }
         for publisher in domain.all(Kind::Publisher).filter(|end| !is_watcher(*end)) {
-            parts.add_topic(publisher);
+            inventory.add_topic(publisher);
         }
-        parts.left_out_topics.retain(|name, _| !parts.topics.contains(name));
-        parts
+        inventory.left_out_topics.retain(|name, _| !inventory.topics.contains(name));
+        inventory
     }
 
     /// Adds a publisher's topic if a node of this computer reads it.
@@ -117,7 +118,7 @@ impl Parts {
 
 /// Watches the robot for this long, and returns the text of the file.
 pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
-    let first = Parts::of(place)?;
+    let first = Inventory::of(place)?;
     let mut nodes = first.nodes.clone();
     let mut worst = BTreeMap::from_iter(first.topics.iter().map(|name| (name, Worst::new())));
     let mut meter = Meter::new(place, first.topics.iter().map(|name| (name.clone(), WINDOW)))?;
@@ -131,7 +132,7 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
         }
         meter.wait(MAX_PERIOD);
     }
-    let last = Parts::of(place)?;
+    let last = Inventory::of(place)?;
     nodes.retain(|node| last.nodes.contains(node));
     if nodes.is_empty() {
         return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
@@ -154,7 +155,7 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     if !inactive.is_empty() {
         log::warn!("the file leaves out the lifecycle nodes that are not active: {}", list(&inactive));
     }
-    // A stream has at least three messages in the measurement.
+    // Only steady topics get limits: no gap may exceed a third of the measurement.
     worst.retain(|_, worst| worst.gap <= time / 3);
     text.extend(worst.iter().map(|(name, worst)| table(name, worst, time / 3)));
     let others = Vec::from_iter(first.topics.union(&last.topics).filter(|name| !worst.contains_key(name)));
@@ -173,8 +174,8 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     Ok(text)
 }
 
-/// A transform with a gap beyond `steady` is no stream. An age beyond it may grow without limit, as that of a
-/// subscription which is read only on demand.
+/// The TOML table for one topic. A transform with a gap over `steady` ns is not periodic, and gets no limit. Neither
+/// does an age over `steady`, which may grow without bound, as for a subscription that is read only on demand.
 fn table(name: &str, worst: &Worst, steady: u64) -> String {
     let limit = |ns: u64| {
         let seconds = (ns as f64 / 1e8 * TIME_FACTOR).ceil().max(10.0 * MIN_SECONDS) / 10.0;

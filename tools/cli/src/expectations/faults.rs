@@ -1,4 +1,4 @@
-//! The faults that `doctor` and `why` find, as far as they concern the expected nodes and topics.
+//! Runs the checks of `doctor` and `why`, and keeps the faults that concern the expected nodes and topics.
 
 use super::check::{Part, Violations};
 use super::file::{Expectations, Limits};
@@ -13,7 +13,6 @@ use crate::diagnosis::role::is_watcher;
 use crate::diagnosis::timing::Work;
 use shoal_registry::Kind;
 
-/// The faults in the domain of a reading.
 pub fn faults(expectations: &Expectations, host: &Host, reading: &Reading) -> Violations {
     let mut found = Violations::new();
     let Some(domain) = host.domains.iter().find(|it| Some(&it.snapshot.path) == reading.directory.as_ref()) else {
@@ -45,8 +44,8 @@ fn of_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
 /// A fault belongs to its topic if that is expected, and otherwise to the first expected node that it is about.
 fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found: &mut Violations) {
     let is_listed = |end: &Endpoint<'_>| expectations.nodes.contains(&end.node());
-    let limits = expectations.topics.get(topic.name).filter(|_| topic.kind == TopicKind::Topic);
-    // Viewers, tools and remote readers come and go. Their faults count only if the file lists them.
+    let limits = if topic.kind == TopicKind::Topic { expectations.topics.get(topic.name) } else { None };
+    // Viewers, tools and remote readers are visitors: they come and go, so their faults count only if they are listed.
     let mut visitors =
         remove_visitors(&mut topic.readers, |end| !is_listed(end) && (is_watcher(*end) || end.is_remote()));
     visitors.extend(remove_visitors(&mut topic.senders, |end| !is_listed(end) && is_watcher(*end)));
@@ -56,7 +55,7 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
     let mut faults = topic_findings(&topic, false);
     // `doctor` cannot distinguish a slow callback from one that hangs. In doubt, the expectation counts as violated.
     let may_hang = topic.senders.iter().any(is_listed) && topic.readers.iter().any(|server| is_in_callback(*server));
-    faults.retain(|fault| is_present_fault(&topic, fault) || fault.cause == Cause::Unanswered && may_hang);
+    faults.retain(|fault| is_present_fault(&topic, fault) || (fault.cause == Cause::Unanswered && may_hang));
     faults.extend(limits.into_iter().flat_map(|limits| unusable_by_tf(&topic, limits)));
     for fault in faults {
         let is_only_remote = !fault.nodes.is_empty() && fault.nodes.iter().all(|node| remote.contains(node));
@@ -74,7 +73,8 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
     }
 }
 
-/// `doctor` only notes these, because it cannot see what a node looks up. The file lists what has to be current.
+/// Outdated transforms and unusable frames. For `doctor` they are only notes, because it cannot see what nodes look up.
+/// Here they are faults, because the file says that this data has to be current.
 fn unusable_by_tf(topic: &Topic<'_>, limits: &Limits) -> Vec<Finding> {
     let mut found = Vec::new();
     if !limits.transforms.is_empty() {
@@ -103,7 +103,7 @@ fn remove_visitors(ends: &mut Vec<Endpoint<'_>>, is_visitor: impl Fn(&Endpoint<'
 }
 
 fn is_present_fault(topic: &Topic<'_>, finding: &Finding) -> bool {
-    // `doctor` also reports the last burst, however long ago that was.
+    // `doctor` reports a reader that skipped part of the last burst, however old. Here it must be behind now.
     let is_behind = |reader: &Endpoint<'_>| reader.received().missed > 0 || reader.received().has_unread;
     let is_past = finding.cause == Cause::SlowReader && !topic.readers.iter().any(is_behind);
     finding.level == Level::Wrong && !is_past

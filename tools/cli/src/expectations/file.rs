@@ -1,4 +1,4 @@
-//! The file with expectations.
+//! Parses and validates the TOML file of `doctor --expect`.
 //!
 //! ```toml
 //! nodes = ["/lidar", "/mapper"]
@@ -47,7 +47,7 @@ pub struct Limits {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct RawFile {
     #[serde(default)]
     nodes: Vec<Name>,
     #[serde(default)]
@@ -64,9 +64,9 @@ impl Expectations {
     }
 
     pub fn parse(text: &str) -> Result<Expectations, String> {
-        let written: Written = toml::from_str(text).map_err(|error| toml_error(text, &error))?;
+        let raw: RawFile = toml::from_str(text).map_err(|error| toml_error(text, &error))?;
         let mut topics = BTreeMap::new();
-        for (name, limits) in written.topics {
+        for (name, limits) in raw.topics {
             let name = toml_name(StrDeserializer::<serde::de::value::Error>::new(&name)).map_err(|e| e.to_string())?;
             if name.ends_with("/tf_static") && !limits.transforms.is_empty() {
                 return Err(format!("the transforms of {name} are sent only once, so they have no gaps; remove them"));
@@ -75,10 +75,10 @@ impl Expectations {
                 return Err(format!("the topic {name} has two tables; keep one"));
             }
         }
-        if written.nodes.is_empty() && topics.is_empty() {
+        if raw.nodes.is_empty() && topics.is_empty() {
             return Err("it names no node and no topic; `shoal doctor --write-expectations` prints a first file".into());
         }
-        Ok(Expectations { nodes: written.nodes.into_iter().map(|name| name.0).collect(), topics })
+        Ok(Expectations { nodes: raw.nodes.into_iter().map(|name| name.0).collect(), topics })
     }
 }
 

@@ -1,4 +1,5 @@
-//! Measures some topics of a domain several times a second. A reading costs much less than a measurement of `why`.
+//! Polls the rate, gaps and message age of the expected topics several times a second, without joining the domain. The
+//! result of one poll is a [`Reading`], which costs much less than the full measurement that `why` makes.
 
 use super::stream::{Flow, Gaps, Sender, Stream, Transforms, MIN_SPAN};
 use crate::diagnosis::cause::mismatch::is_match;
@@ -13,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The least time over which a rate is measured.
+/// The minimum time over which a rate is measured.
 pub const WINDOW: Duration = Duration::from_nanos(MIN_SPAN);
 
 /// The node of `doctor`. What it publishes on `/diagnostics` does not count for an expectation.
@@ -59,22 +60,21 @@ struct Queue {
 }
 
 impl Queue {
-    /// The age of the oldest message that waits, or at which the last one was taken, if that was after `since`.
+    /// The larger of two ages: that of the oldest unread message, and that of the last take, if it was after `since`.
     fn age(&mut self, stats: &EntityStats, oldest_unread: Option<u64>, since: u64, now: u64) -> Option<u64> {
         let has_taken = stats.newest_taken > self.newest_taken;
-        // A subscription that takes nothing has waited since its first unread message, also if that is replaced.
+        // Until the next take, keep the first unread message's time, even if newer messages have replaced it.
         if has_taken || oldest_unread.is_none() || self.oldest_unread.is_none() {
             self.oldest_unread = oldest_unread;
         }
         self.newest_taken = stats.newest_taken;
-        // History was sent before the subscription existed.
+        // Ignore old takes, and latched messages that were sent before the subscription existed.
         let is_recent = stats.newest_taken.saturating_add(stats.last_age) >= since;
         let taken = (is_recent && stats.newest_taken > stats.since).then_some(stats.last_age);
         taken.max(self.oldest_unread.map(|time| now.saturating_sub(time)))
     }
 }
 
-/// The domain at one moment.
 struct View {
     observer: Observer,
     snapshot: Snapshot,
@@ -99,12 +99,12 @@ impl Meter {
         })
     }
 
-    /// For how many ns the meter has existed.
+    /// The time in ns since the meter was created.
     pub fn elapsed(&self) -> u64 {
         Deadline::now().nanos() - self.start
     }
 
-    /// Waits for the next reading, and meanwhile collects what the nodes keep only for a short time.
+    /// Sleeps, and meanwhile polls thread events and transforms before the nodes overwrite them.
     pub fn wait(&mut self, time: Duration) {
         self.monitor.poll_for(time);
     }
@@ -133,7 +133,7 @@ impl Meter {
                 stream.reset();
                 continue;
             }
-            // A later time would count the time for reading as silence.
+            // Read the clock first, so that the time spent on reading the rings does not count as silence.
             let now = Deadline::now().nanos();
             let senders = Vec::from_iter(publishers.iter().map(|publisher| view.sender(publisher)));
             let since = self.start.max(now.saturating_sub(MIN_SPAN));

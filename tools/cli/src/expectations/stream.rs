@@ -1,7 +1,8 @@
 //! The rate and the gaps of one topic, from the send times that its publishers still keep, and the gaps of the single
 //! transforms of a topic such as `/tf`. All times are in ns of CLOCK_MONOTONIC.
 //!
-//! Times may be overwritten between two readings. The figures then err in favour of the robot.
+//! A reading is one poll. A publisher's ring may overwrite send times between two readings, and the figures then err in
+//! favour of the robot.
 
 use crate::diagnosis::observe::SeenTransforms;
 use shoal_client::peek::SendTimes;
@@ -11,7 +12,6 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 /// A rate is not judged until it covers this time.
 pub const MIN_SPAN: u64 = 2_000_000_000;
 
-/// What was read of one publisher.
 pub struct Sender {
     pub slot: SlotId,
     pub created: u64,
@@ -35,16 +35,16 @@ pub struct Flow {
 pub struct Stream {
     /// The time over which a rate is measured.
     window: u64,
-    /// For each publisher, the send times and numbers of some of its messages, the oldest first.
-    marks: HashMap<SlotId, VecDeque<(u64, u64)>>,
+    /// For each publisher, the send time and sequence number of its newest message at each reading, the oldest first.
+    history: HashMap<SlotId, VecDeque<(u64, u64)>>,
     newest: Option<u64>,
-    /// At the previous reading.
+    /// [`Flow::best_rate`] of the previous reading.
     best_rate: f64,
 }
 
 impl Stream {
     pub fn new(window: u64) -> Stream {
-        Stream { window, marks: HashMap::new(), newest: None, best_rate: 0.0 }
+        Stream { window, history: HashMap::new(), newest: None, best_rate: 0.0 }
     }
 
     pub fn read(&mut self, senders: &[Sender], now: u64) -> Flow {
@@ -52,7 +52,7 @@ impl Stream {
         self.newest = self.newest.max(senders.iter().filter_map(|sender| sender.sent.times.first().copied()).max());
         let first_created = senders.iter().map(|sender| sender.created).min();
         flow.silence = now.saturating_sub(self.newest.or(first_created).unwrap_or(now));
-        self.marks.retain(|slot, _| senders.iter().any(|sender| sender.slot == *slot));
+        self.history.retain(|slot, _| senders.iter().any(|sender| sender.slot == *slot));
         for sender in senders {
             let (rate, best_rate) = self.rates(sender, now);
             if rate > 0.0 && flow.slowest.is_none_or(|slowest| rate < slowest) {
@@ -61,13 +61,13 @@ impl Stream {
             flow.rate += rate;
             flow.best_rate += best_rate;
         }
-        // A reading in the middle of a burst counts only a part of that burst.
+        // Use the better of two readings, because one in the middle of a burst counts only a part of that burst.
         let previous = std::mem::replace(&mut self.best_rate, flow.best_rate);
         flow.best_rate = flow.best_rate.max(previous);
         flow
     }
 
-    /// Begins again, for a topic that has no publisher now.
+    /// Forgets all send times. Call this while the topic has no publisher.
     pub fn reset(&mut self) {
         *self = Stream::new(self.window);
     }
@@ -77,7 +77,8 @@ impl Stream {
         let mut times = vec![previous];
         let mut complete_since = previous;
         for Sender { slot, sent, .. } in senders {
-            let known = self.marks.get(slot).and_then(VecDeque::back).map_or(0, |(_, number)| *number);
+            let known = self.history.get(slot).and_then(VecDeque::back).map_or(0, |(_, number)| *number);
+            // If send times were overwritten, start at the oldest remaining one: the hole is not a real gap.
             if sent.newest.saturating_sub(known) > sent.times.len() as u64 {
                 complete_since = complete_since.max(sent.times.last().copied().unwrap_or(u64::MAX));
             }
@@ -88,25 +89,27 @@ impl Stream {
         times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
     }
 
+    /// A publisher's rate over the window, and its upper bound for [`Flow::best_rate`].
     fn rates(&mut self, sender: &Sender, now: u64) -> (f64, f64) {
-        let marks = self.marks.entry(sender.slot).or_default();
+        let history = self.history.entry(sender.slot).or_default();
         let SendTimes { newest, times } = &sender.sent;
-        // The first reading looks back as far as it can.
-        let wanted = if marks.is_empty() { times.len() } else { 1 };
+        // The first reading uses all send times in the ring. Later readings add only the newest.
+        let wanted = if history.is_empty() { times.len() } else { 1 };
         for (back, time) in times.iter().enumerate().take(wanted).rev() {
             let number = newest - back as u64;
-            if marks.back().is_none_or(|(_, known)| *known < number) {
-                marks.push_back((*time, number));
+            if history.back().is_none_or(|(_, known)| *known < number) {
+                history.push_back((*time, number));
             }
         }
-        let (end, last) = marks.back().copied().unwrap_or((sender.created, 0));
-        while marks.get(1).is_some_and(|(time, _)| time.saturating_add(self.window) <= end) {
-            marks.pop_front();
+        let (end, last) = history.back().copied().unwrap_or((sender.created, 0));
+        while history.get(1).is_some_and(|(time, _)| time.saturating_add(self.window) <= end) {
+            history.pop_front();
         }
-        let (begin, first) = marks.front().copied().unwrap_or((end, last));
+        let (begin, first) = history.front().copied().unwrap_or((end, last));
         let count = last - first;
         // A silence lowers the rate once it is longer than the pauses between the messages have been.
-        let pauses = marks.iter().zip(marks.iter().skip(1)).map(|(earlier, later)| later.0.saturating_sub(earlier.0));
+        let pauses =
+            history.iter().zip(history.iter().skip(1)).map(|(earlier, later)| later.0.saturating_sub(earlier.0));
         let until = end.max(now.saturating_sub(pauses.max().unwrap_or(0)));
         let per_second = |count: u64| count as f64 * 1e9 / until.saturating_sub(begin).max(1) as f64;
         let is_known = now.saturating_sub(begin) >= MIN_SPAN;
@@ -136,7 +139,7 @@ pub fn parse_transform_name(text: &str) -> Result<String, String> {
 /// The transforms that a topic has had. Times are in ns of CLOCK_MONOTONIC.
 #[derive(Default)]
 pub struct Transforms {
-    /// When each has last had a new stamp, also if its publisher has gone since.
+    /// When each transform last had a new stamp, even if its publisher has since gone.
     updated_at: BTreeMap<String, u64>,
 }
 

@@ -7,7 +7,6 @@ pub fn width() -> usize {
     terminal_size::terminal_size().map_or(80, |(width, _)| usize::from(width.0).max(40))
 }
 
-/// The width of a text: one column for each character.
 pub fn width_of(text: &str) -> usize {
     text.chars().count()
 }
@@ -37,17 +36,17 @@ pub fn wrapped(text: &str, lead: &str, width: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = lead.to_owned();
     let indent = " ".repeat(lead.len());
-    let mut bare = true;
+    let mut is_line_empty = true;
     for word in text.split_whitespace() {
-        if !bare && line.chars().count() + 1 + word.chars().count() > width {
+        if !is_line_empty && line.chars().count() + 1 + word.chars().count() > width {
             lines.push(std::mem::replace(&mut line, indent.clone()));
-            bare = true;
+            is_line_empty = true;
         }
-        if !bare {
+        if !is_line_empty {
             line.push(' ');
         }
         line.push_str(word);
-        bare = false;
+        is_line_empty = false;
     }
     lines.push(line);
     lines.iter().map(|line| plain(line).into_owned()).collect()

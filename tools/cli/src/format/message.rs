@@ -122,7 +122,7 @@ impl Shortening {
     }
 }
 
-/// YAML 1.1 takes a number with an exponent for a float only if it has a point, and a sign in the exponent.
+/// Formats a float. YAML 1.1 reads a number with an exponent as a float only if it has a point and a signed exponent.
 fn yaml_float(number: f64) -> String {
     let text = format!("{number:?}");
     match (text.as_str(), text.split_once('e')) {

@@ -46,7 +46,7 @@ pub fn latency(ns: u64) -> String {
 
 /// A number without decimal places, or with one if the number is below 10.
 pub fn number(value: f64) -> String {
-    // The sum of no values is -0.
+    // An empty sum of floats is -0.0, which would be printed with its sign.
     let value = value.abs();
     let text = if value < 9.95 { format!("{value:.1}") } else { format!("{value:.0}") };
     text.strip_suffix(".0").unwrap_or(&text).to_owned()

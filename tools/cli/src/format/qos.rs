@@ -46,7 +46,6 @@ pub fn history(q: &Qos) -> String {
     }
 }
 
-/// `alive`, `left` or `dead`.
 pub fn life(life: ContextLife) -> &'static str {
     match life {
         ContextLife::Alive => "alive",

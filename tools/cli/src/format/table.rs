@@ -30,7 +30,6 @@ impl Table {
         self.rows.is_empty()
     }
 
-    /// Removes the column with this heading, if there is one.
     pub fn drop_column(&mut self, heading: &str) {
         let Some(index) = self.columns.iter().position(|(name, _)| *name == heading) else { return };
         self.columns.remove(index);
@@ -42,8 +41,8 @@ impl Table {
         }
     }
 
-    /// Removes the columns with these headings, in this order, until the flexible column has room: for its cells or for
-    /// `enough` characters, and so that different cells stay different. Returns the headings of the removed columns.
+    /// Removes the columns in `headings`, in order, until the flexible column is wide enough: it has its full width or
+    /// `enough` characters, and shortening makes no two cells equal. Returns the headings of the removed columns.
     pub fn drop_columns(&mut self, width: usize, enough: usize, headings: &[&str]) -> Vec<&'static str> {
         let mut dropped = Vec::from_iter(self.columns.iter().map(|(name, _)| *name));
         let whole = self.widths(usize::MAX)[self.flexible];

@@ -1,4 +1,4 @@
-//! Reads the memory limit of this process's control groups. Shared memory counts for the process that writes it.
+//! Reads the memory limit of this process's control groups. Shared memory is charged to the process that writes it.
 
 use shoal_shm::procfs;
 use std::fs::read_to_string;
@@ -21,22 +21,22 @@ fn limit_of(system: &Path, group: &str, mounts: &str) -> Option<u64> {
         _ if controllers.split(',').any(|name| name == "memory") => ("cgroup", Some("memory"), "memory.limit_in_bytes"),
         _ => return None,
     };
-    let (root, mounted_at) = mounts.lines().find_map(|mount| place(mount, kind, option))?;
+    let (root, mounted_at) = mounts.lines().find_map(|mount| parse_mount(mount, kind, option))?;
     let top = system.join(mounted_at.trim_start_matches('/'));
-    // In a container the path may lie outside of the mount. Its own group is then the top.
+    // In a container, the group's path may be outside the mount. The mount point is then the process's own group.
     let own = Path::new(group).strip_prefix(root).map_or_else(|_| top.clone(), |below| top.join(below));
     let limits = own.ancestors().take_while(|dir| dir.starts_with(&top));
     limits.filter_map(|dir| read_to_string(dir.join(file)).ok()?.trim().parse().ok()).min()
 }
 
 /// Parses a line of `mountinfo`. For a mount of this kind: the mounted directory, and the place where it is mounted.
-fn place<'a>(mount: &'a str, kind: &str, option: Option<&str>) -> Option<(&'a str, &'a str)> {
-    let (place, what) = mount.split_once(" - ")?;
-    let mut what = what.split(' ');
-    let is_it = what.next() == Some(kind)
-        && option.is_none_or(|o| what.nth(1).is_some_and(|all| all.split(',').any(|a| a == o)));
-    let mut place = place.split(' ').skip(3);
-    is_it.then_some((place.next()?, place.next()?))
+fn parse_mount<'a>(mount: &'a str, kind: &str, option: Option<&str>) -> Option<(&'a str, &'a str)> {
+    let (mount_fields, fs_fields) = mount.split_once(" - ")?;
+    let mut fs_fields = fs_fields.split(' ');
+    let matches = fs_fields.next() == Some(kind)
+        && option.is_none_or(|o| fs_fields.nth(1).is_some_and(|all| all.split(',').any(|a| a == o)));
+    let mut mount_fields = mount_fields.split(' ').skip(3);
+    matches.then_some((mount_fields.next()?, mount_fields.next()?))
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! All that `shoal` reads about the machine, mostly from `/proc`. It is found below [`root`], where a test supplies its
-//! own machine. Start at `process`; the other files serve only `doctor`.
+//! Everything that `shoal` reads about the machine, mostly from `/proc`. All paths are relative to [`root`], which
+//! tests replace. Start at `process`; the other files serve only `doctor`.
 
 pub mod logind;
 pub mod memory;

@@ -43,7 +43,6 @@ pub struct Process {
     own_pid: u32,
     /// The folder of the process in `/proc`.
     folder: PathBuf,
-    /// The name of the process's program.
     pub name: String,
     /// Whether the process is stopped by a signal or by a debugger.
     pub is_stopped: bool,
@@ -94,7 +93,7 @@ impl Process {
         }
     }
 
-    /// The ID that `shoal` sees of the thread with this ID in the process's PID namespace. `None`: the thread has ended.
+    /// Translates a thread ID from the process's PID namespace to ours. `None`: the thread has exited.
     pub fn thread(&self, own_id: u32) -> Option<u32> {
         let tasks = self.folder.join("task");
         if self.pid == self.own_pid {
@@ -148,7 +147,6 @@ fn innermost_id(status: &str) -> Option<u32> {
     status.lines().find_map(|line| line.strip_prefix("NSpid:"))?.split_whitespace().last()?.parse().ok()
 }
 
-/// All processes that have a middleware of ROS 2 loaded.
 pub fn all() -> Vec<Process> {
     procfs::processes(&machine::root()).filter_map(|(pid, folder)| read_process(pid, &folder)).collect()
 }
@@ -190,10 +188,10 @@ fn file_id(columns: &[u8]) -> Option<FileId> {
 
 /// The name of the middleware that a library implements. `None` for helper libraries that have similar names.
 fn middleware(library: &str) -> Option<String> {
-    const PARTS: [&str; 5] =
+    const HELPERS: [&str; 5] =
         ["rmw_implementation", "rmw_dds_common", "rmw_fastrtps_shared_cpp", "rmw_security_common", "rmw_test_fixture"];
     let name = library.strip_prefix("lib")?.split_once(".so")?.0;
-    (name.starts_with("rmw_") && !PARTS.iter().any(|part| name.starts_with(part))).then(|| name.to_owned())
+    (name.starts_with("rmw_") && !HELPERS.iter().any(|part| name.starts_with(part))).then(|| name.to_owned())
 }
 
 /// Whether this is the process that answers `ros2 node list` and `ros2 topic list`.

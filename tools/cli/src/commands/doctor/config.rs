@@ -13,27 +13,29 @@ use std::path::{Path, PathBuf};
 
 /// Checks that the QoS overrides have taken effect.
 pub fn examine_overrides(domain: &Domain, overrides: &[QosOverride]) -> Vec<Finding> {
-    let selects =
-        |table: &QosOverride, end: Endpoint<'_>| table.selects(end.detail.kind, &end.node(), &end.detail.name);
-    let differs = |end: &&Endpoint<'_>| {
-        let mut wanted = end.detail.qos;
-        overrides.iter().filter(|table| selects(table, **end)).for_each(|table| table.apply(&mut wanted));
-        let actual = &end.detail.qos;
+    let selects = |table: &QosOverride, endpoint: Endpoint<'_>| {
+        table.selects(endpoint.detail.kind, &endpoint.node(), &endpoint.detail.name)
+    };
+    let differs = |endpoint: &&Endpoint<'_>| {
+        let mut wanted = endpoint.detail.qos;
+        overrides.iter().filter(|table| selects(table, **endpoint)).for_each(|table| table.apply(&mut wanted));
+        let actual = &endpoint.detail.qos;
         (wanted.reliability, wanted.durability, wanted.depth) != (actual.reliability, actual.durability, actual.depth)
     };
     let finding = |number: usize, table: &QosOverride| {
         let name = format!("the QoS override {number} (for {}) in SHOAL_CONFIG", table.topic);
-        let ends =
+        let endpoints =
             [Kind::Publisher, Kind::Subscription].into_iter().flat_map(|kind| domain.endpoints(kind, &table.topic));
-        let ends = Vec::from_iter(ends.filter(|end| selects(table, *end) && obeys_overrides(*end)));
-        let without = distinct(ends.iter().filter(differs).map(|end| end.node()));
-        if ends.is_empty() {
+        let endpoints =
+            Vec::from_iter(endpoints.filter(|endpoint| selects(table, *endpoint) && obeys_overrides(*endpoint)));
+        let unaffected = distinct(endpoints.iter().filter(differs).map(|endpoint| endpoint.node()));
+        if endpoints.is_empty() {
             note(format!("{name} selects no endpoint that runs"), "if it should, correct its topic, side or node")
-        } else if without.is_empty() {
-            ok(format!("{name} is in effect at {}", count(ends.len(), "endpoint")))
+        } else if unaffected.is_empty() {
+            ok(format!("{name} is in effect at {}", count(endpoints.len(), "endpoint")))
         } else {
-            note(format!("{name} is not in effect in {}", list(&without)), "restart them with SHOAL_CONFIG set")
-                .of(without)
+            note(format!("{name} is not in effect in {}", list(&unaffected)), "restart them with SHOAL_CONFIG set")
+                .of(unaffected)
         }
     };
     overrides
@@ -56,17 +58,18 @@ pub fn examine_journals(given: shoal_rmw::Result<Vec<(String, JournalOptions)>>)
     for (topic, options) in journals {
         folders.entry(options.folder).or_default().push((topic, options.bytes.is_some()));
     }
-    folders.iter().map(|(folder, topics)| of_folder(folder, topics)).collect()
+    folders.iter().map(|(folder, topics)| examine_folder(folder, topics)).collect()
 }
 
-fn of_folder(folder: &Path, topics: &[(String, bool)]) -> Finding {
+/// `topics` has the name of each journaled topic, and whether the size of its journal is limited.
+fn examine_folder(folder: &Path, topics: &[(String, bool)]) -> Finding {
     let names: Vec<_> = topics.iter().map(|(topic, _)| topic.clone()).collect();
     let (shown, names) = (folder.display(), list(&names));
     // The folder may not exist yet, because the first publisher creates it. Then its nearest parent is checked.
-    let there = folder.ancestors().find(|above| above.exists()).unwrap_or(folder);
+    let existing = folder.ancestors().find(|above| above.exists()).unwrap_or(folder);
     let rights = AccessFlags::R_OK | AccessFlags::W_OK | AccessFlags::X_OK;
-    let stat = nix::sys::statfs::statfs(there);
-    let (Ok(()), Ok(stat)) = (nix::unistd::access(there, rights), stat) else {
+    let stat = nix::sys::statfs::statfs(existing);
+    let (Ok(()), Ok(stat)) = (nix::unistd::access(existing, rights), stat) else {
         let what = format!("the journal of {names} cannot be written in {shown}: its publishers do not start");
         return wrong(what, "give this user a folder to write to, in the file that SHOAL_CONFIG names")
             .cause(Cause::Journal);

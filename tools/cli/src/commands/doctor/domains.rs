@@ -1,5 +1,5 @@
-//! Checks the domains that this process can see: whether they can be read, what goes wrong between their nodes, and
-//! what connects them with other computers.
+//! Checks the domains that this process can see: whether they can be read, what goes wrong between their nodes, and how
+//! they are connected to other computers.
 
 use crate::commands::clean::names;
 use crate::diagnosis::cause::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
@@ -18,7 +18,7 @@ use shoal_rmw::tools::Place;
 
 pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
     let mut findings = removed::all(place, host, selected);
-    let is_cut_off = findings.iter().any(|finding| finding.level == Level::Wrong);
+    let has_removed_files = findings.iter().any(|finding| finding.level == Level::Wrong);
     let others = host.unreadable.iter().filter(|(_, e)| !matches!(e, ObserveError::Removed { .. }));
     findings.extend(others.map(|(name, e)| unreadable(name, e, &host.processes)));
     findings.extend(
@@ -28,18 +28,18 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
     findings.extend(isolation::services(place));
     findings.extend(host.other_shm.iter().copied().map(other_shm));
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
-    if !is_used && !is_cut_off && host.unreadable.is_empty() {
+    if !is_used && !has_removed_files && host.unreadable.is_empty() {
         let what = "no node of this user is running on rmw_shoal";
         findings.push(ok(what).brief(what.into()));
     }
     match names(place) {
-        Ok(names) => findings.extend(names.iter().filter_map(|name| deserted(place, name))),
+        Ok(names) => findings.extend(names.iter().filter_map(|name| abandoned(place, name))),
         Err(e) => findings.push(wrong(e.to_string(), "restore the owner and the mode that it had when it was created")),
     }
     findings
 }
 
-/// Nodes of other users are not a problem, but they may be the nodes that the user misses.
+/// Nodes of other users are not a problem, but they may be the nodes that the user is looking for.
 fn other_users(place: &Place) -> Vec<Finding> {
     let finding = |neighbour: &Neighbour| {
         let domains: Vec<_> = neighbour.domains.iter().map(u64::to_string).collect();
@@ -58,14 +58,13 @@ fn other_users(place: &Place) -> Vec<Finding> {
     neighbours(&place.root, place.access).iter().map(finding).collect()
 }
 
-fn deserted(place: &Place, name: &str) -> Option<Finding> {
-    let deserted = AbandonedDomain::find(&place.root, place.access, name).ok()??;
-    let what = format!("domain {name}: no process uses it, but {} still exists", deserted.path().display());
+fn abandoned(place: &Place, name: &str) -> Option<Finding> {
+    let abandoned = AbandonedDomain::find(&place.root, place.access, name).ok()??;
+    let what = format!("domain {name}: no process uses it, but {} still exists", abandoned.path().display());
     let advice = "nothing: the next node that starts there removes it. To do it now: shoal clean --all";
     Some(note(what, advice).level(Level::Remark))
 }
 
-/// The findings for a domain with running nodes.
 fn of_running_domain(host: &Host, domain: &Domain) -> Vec<Finding> {
     let mut findings = domain_findings(host, domain, |_| true);
     let mut dead = ended::dead_nodes(host, domain);
@@ -79,8 +78,10 @@ fn of_running_domain(host: &Host, domain: &Domain) -> Vec<Finding> {
     findings.extend(replay::notes(domain));
     findings.extend(replay::stopped_clock(domain));
     findings.extend(Topic::all(host, domain, TopicKind::Topic).filter_map(|topic| never_published(&topic)));
-    for finding in findings.iter_mut().filter(|_| host.domains.len() > 1) {
-        finding.what += &format!(" (domain {})", domain.name);
+    if host.domains.len() > 1 {
+        for finding in &mut findings {
+            finding.what += &format!(" (domain {})", domain.name);
+        }
     }
     findings.extend(copies::lately(domain));
     findings.extend(older(&domain.snapshot));
@@ -122,8 +123,8 @@ fn leftovers(domain: &Domain) -> Option<Finding> {
     })
 }
 
-/// Reports what connects a domain with nodes on other middlewares and computers, or should. `selected` is the domain of
-/// this shell, which is examined also if it has no nodes.
+/// Checks the connections to nodes on other middlewares and computers, and reports missing ones. `selected` is the
+/// domain of this shell, which is examined even if it has no nodes.
 pub fn examine_connections(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
     for domain in

@@ -1,4 +1,7 @@
 //! `shoal doctor --expect`: checks a robot against the user's expectations, once or continuously.
+//!
+//! The checker polls the domain's counters periodically. One poll can find a violation, but cannot prove that there is
+//! none. That takes a full measurement, which is a series of polls that covers the window for rates.
 
 use super::report;
 use crate::diagnosis::finding::{ok, Cause, Finding};
@@ -23,8 +26,8 @@ use std::time::{Duration, Instant};
 
 const DIAGNOSTICS_PERIOD: Duration = Duration::from_secs(1);
 
-/// The least time between two saves. A violation that comes and goes must not push out the first bag.
-const SAVE_PAUSE: Duration = Duration::from_secs(60);
+/// The minimum time between two black-box saves, so that the bags of a recurring violation do not displace the first.
+const MIN_SAVE_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(clap::Args)]
 #[command(next_help_heading = "Expectations")]
@@ -57,6 +60,7 @@ struct Checker<'a> {
     recent: BTreeMap<Subject, (Finding, Instant)>,
     /// When the faults of the whole computer were last measured.
     measured_at: Instant,
+    /// Whether the last poll came too early to judge an expected transform, or an expected rate.
     awaits_transform: bool,
     awaits_rate: bool,
 }
@@ -76,14 +80,14 @@ impl<'a> Checker<'a> {
         })
     }
 
-    /// How long it takes to measure everything. A rate counts from the second reading that covers the window.
+    /// The duration of a full measurement. A rate is valid only from the second poll that covers the whole window.
     fn measuring_time(&self) -> Duration {
         WINDOW + check::period(self.expectations)
     }
 
-    /// Checks once, after the pause between two readings. A violation lasts until a whole measurement has not found it:
-    /// one reading does not show that a restarted node works.
-    fn next(&mut self) -> Result<Violations, Problem> {
+    /// Sleeps for one period, polls, and returns the recent violations. A violation is kept until it has been absent
+    /// for a full measurement, because one poll does not prove that a restarted node works.
+    fn poll(&mut self) -> Result<Violations, Problem> {
         self.meter.wait(check::period(self.expectations));
         let reading = self.meter.read(self.place)?;
         let elapsed = self.meter.elapsed();
@@ -100,16 +104,17 @@ impl<'a> Checker<'a> {
         Ok(self.recent.iter().map(|(subject, (finding, _))| (subject.clone(), finding.clone())).collect())
     }
 
-    /// Checks for the time of a measurement, and returns all violations of that time.
+    /// Runs a full measurement, and returns every violation that any of its polls found.
     fn measure(&mut self) -> Result<Violations, Problem> {
         self.recent.clear();
-        let (mut all, start) = (self.next()?, Instant::now());
+        let mut all = self.poll()?;
+        let start = Instant::now();
         while start.elapsed() < self.measuring_time() || self.awaits_transform {
-            all.extend(self.next()?);
+            all.extend(self.poll()?);
         }
-        // Publishers that keep being replaced never get a rate.
+        // This wait is limited, because a publisher that keeps restarting never has a valid rate.
         while self.awaits_rate && start.elapsed() < 2 * self.measuring_time() {
-            all.extend(self.next()?);
+            all.extend(self.poll()?);
         }
         Ok(all)
     }
@@ -132,54 +137,57 @@ pub fn run(place: &place::Options, file: &Path, options: &ExpectOptions, is_json
     let expectations = Expectations::read(file)?;
     let mut checker = Checker::new(place, &expectations)?;
     let (start, wait) = (Instant::now(), options.wait.unwrap_or_default());
-    let mut held = None;
-    while held.is_none() && start.elapsed() < wait {
-        held = Some(checker.measure()?).filter(Violations::is_empty);
+    let mut has_passed = false;
+    while !has_passed && start.elapsed() < wait {
+        has_passed = checker.measure()?.is_empty();
     }
     if options.watch {
-        return watch(&mut checker, held.is_some(), options, is_json);
+        return watch(&mut checker, has_passed, options, is_json);
     }
-    let violations = held.map_or_else(|| checker.measure(), Ok)?;
+    let violations = if has_passed { Violations::new() } else { checker.measure()? };
     report::print(&checker.findings(&violations), report::Style::of(is_json, true))
 }
 
-/// `has_held`: a whole measurement has just found no violation.
-fn watch(checker: &mut Checker<'_>, has_held: bool, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
-    let is_ending = Arc::new(AtomicBool::new(false));
+/// Reports each change until a signal arrives. `has_passed`: a full measurement has just found no violation.
+fn watch(checker: &mut Checker<'_>, has_passed: bool, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
+    let is_stopped = Arc::new(AtomicBool::new(false));
     for signal in ending_signals() {
-        signal_hook::flag::register(signal, is_ending.clone())?;
+        signal_hook::flag::register(signal, is_stopped.clone())?;
     }
     let needs_node = options.diagnostics || options.save_black_box.is_some();
     let node = needs_node.then(|| DoctorNode::join(checker.place)).transpose()?;
-    let diagnostics = node.as_ref().filter(|_| options.diagnostics).map(DoctorNode::diagnostics).transpose()?;
+    let diagnostics = match &node {
+        Some(node) if options.diagnostics => Some(node.diagnostics()?),
+        _ => None,
+    };
     let is_due = |last: Option<Instant>, period| last.is_none_or(|last| last.elapsed() >= period);
-    let (mut known, mut published, mut saved) = (None::<Violations>, None, None);
+    let (mut previous, mut published_at, mut saved_at) = (None::<Violations>, None, None);
     // The scope waits for a save that is under way.
     std::thread::scope(|scope| {
-        while !is_ending.load(Ordering::Relaxed) {
-            // One reading does not show yet that all expectations hold.
-            let found = if has_held || known.is_some() { checker.next()? } else { checker.measure()? };
-            let has_changed = known.as_ref().is_none_or(|known| !known.keys().eq(found.keys()));
-            let is_new = |subject| known.as_ref().is_none_or(|known| !known.contains_key(subject));
+        while !is_stopped.load(Ordering::Relaxed) {
+            // The first report needs a full measurement, because one poll cannot prove that all expectations hold.
+            let found = if has_passed || previous.is_some() { checker.poll()? } else { checker.measure()? };
+            let has_changed = previous.as_ref().is_none_or(|previous| !previous.keys().eq(found.keys()));
+            let is_new = |subject| previous.as_ref().is_none_or(|previous| !previous.contains_key(subject));
             if has_changed {
-                print_change(checker, known.as_ref().unwrap_or(&Violations::new()), &found, is_json)?;
+                print_change(checker, previous.as_ref().unwrap_or(&Violations::new()), &found, is_json)?;
             }
-            if let Some(diagnostics) =
-                diagnostics.as_ref().filter(|_| has_changed || is_due(published, DIAGNOSTICS_PERIOD))
-            {
-                diagnostics.publish(checker.expectations, &found)?;
-                published = Some(Instant::now());
+            if let Some(diagnostics) = &diagnostics {
+                if has_changed || is_due(published_at, DIAGNOSTICS_PERIOD) {
+                    diagnostics.publish(checker.expectations, &found)?;
+                    published_at = Some(Instant::now());
+                }
             }
             if let Some((node, recorder)) = node.as_ref().zip(options.save_black_box.as_deref()) {
-                if found.keys().any(is_new) && is_due(saved, SAVE_PAUSE) {
-                    saved = Some(Instant::now());
+                if found.keys().any(is_new) && is_due(saved_at, MIN_SAVE_INTERVAL) {
+                    saved_at = Some(Instant::now());
                     scope.spawn(move || save(node, recorder));
                 }
             }
             if options.exit_on_violation && !found.is_empty() {
                 return Err(Problem::ProblemsFound(count(found.len(), "problem")));
             }
-            known = Some(found);
+            previous = Some(found);
         }
         Ok(())
     })
@@ -191,18 +199,18 @@ fn save(node: &DoctorNode, recorder: &str) {
     }
 }
 
-fn print_change(checker: &Checker<'_>, known: &Violations, found: &Violations, is_json: bool) -> Result<(), Problem> {
+fn print_change(checker: &Checker<'_>, before: &Violations, found: &Violations, is_json: bool) -> Result<(), Problem> {
     let mut out = std::io::stdout().lock();
     if is_json {
         writeln!(out, "{}", plain_json(&checker.findings(found).iter().map(Finding::json).collect()))?;
         return Ok(());
     }
     let time = jiff::Zoned::now().strftime("%H:%M:%S%.3f").to_string();
-    for (_, finding) in found.iter().filter(|(subject, _)| !known.contains_key(*subject)) {
+    for (_, finding) in found.iter().filter(|(subject, _)| !before.contains_key(*subject)) {
         writeln!(out, "{time} wrong  {}", plain(&finding.what))?;
     }
     let is_fine = |name: &String| found.keys().all(|(_, other, _)| other != name);
-    for name in crate::format::distinct(known.keys().map(|(_, name, _)| name.clone()).filter(is_fine)) {
+    for name in crate::format::distinct(before.keys().map(|(_, name, _)| name.clone()).filter(is_fine)) {
         writeln!(out, "{time} ok     {name} is as expected again")?;
     }
     if found.is_empty() {

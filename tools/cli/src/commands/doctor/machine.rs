@@ -65,7 +65,7 @@ fn logind(root: &Path) -> Option<Finding> {
     })
 }
 
-/// Checks the memory limit. Shared memory counts for the process that writes it, and the kernel kills a process that
+/// Checks the memory limit. Shared memory is charged to the process that writes it, and the kernel kills a process that
 /// exceeds the limit.
 fn limit(root: &Path, size: u64, limit: Option<u64>) -> Option<Finding> {
     let limit = limit.filter(|&limit| limit <= size)?;

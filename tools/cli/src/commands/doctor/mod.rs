@@ -46,7 +46,7 @@ pub struct Options {
     expect: expect::ExpectOptions,
 }
 
-/// Users tend to give the name of the file here.
+/// Parses the value of `--write-expectations`. Users tend to pass a file name by mistake, so the error has a hint.
 fn measuring_time(text: &str) -> Result<Duration, String> {
     seconds(text).map_err(|problem| format!("{problem}. To save the expectations in a file, add: > FILE"))
 }
@@ -74,7 +74,7 @@ fn examine(place: &place::Options) -> Result<Vec<Finding>, Problem> {
     findings.extend(machine::examine(&found.root));
     findings.extend(config::examine_journals(configured_journals()));
     if let Some(domain) = host.own(place.domain()).filter(|domain| has_nodes(domain)) {
-        // The check of the journals has reported an invalid file.
+        // An invalid file is ignored here, because `examine_journals` has already reported it.
         findings.extend(config::examine_overrides(domain, &configured_qos().unwrap_or_default()));
     }
     findings.sort_by_key(Finding::rank);

@@ -46,14 +46,14 @@ impl Shell {
 /// The findings for the plugin of this shell. `is_used`: some nodes of this user run on rmw_shoal.
 pub fn examine(shell: &Shell, is_used: bool) -> Vec<Finding> {
     let plugin = shell.library(NAME);
-    // A shell that does not find the plugin may not be sourced, and then its other middlewares cannot be checked.
+    // If the plugin is not found, the shell might not have sourced ROS, so a missing middleware would prove nothing.
     let can_judge = |rmw: &str| plugin.is_some() || (shell.distribution.is_some() && rmw.contains("shoal"));
     if let Some(rmw) = shell.rmw.as_deref().filter(|rmw| can_judge(rmw) && shell.library(rmw).is_none()) {
         return vec![missing(rmw)];
     }
     let is_chosen = shell.has_chosen_plugin();
     match (plugin, &shell.distribution) {
-        (Some(path), Some(distribution)) if is_chosen => vec![label_of(&path, distribution)],
+        (Some(path), Some(distribution)) if is_chosen => vec![check_label(&path, distribution)],
         (Some(_), None) if is_chosen => Vec::new(),
         (Some(_), _) | (_, Some(_)) if is_used => vec![other_middleware(shell.rmw.as_deref())],
         _ => Vec::new(),
@@ -82,8 +82,8 @@ fn other_middleware(rmw: Option<&str>) -> Finding {
     note(what, "export RMW_IMPLEMENTATION=rmw_shoal").cause(Cause::OtherMiddleware)
 }
 
-/// Checks the label in a plugin's file against the shell's ROS distribution and this program's layout version.
-fn label_of(path: &Path, distribution: &str) -> Finding {
+/// Checks the build label inside the plugin's file against the shell's ROS distribution and our layout version.
+fn check_label(path: &Path, distribution: &str) -> Finding {
     let shown = path.display();
     let file = match std::fs::read(path) {
         Ok(file) => file,
@@ -117,7 +117,7 @@ pub fn daemon(host: &Host, shell: &Shell, domain_id: &str) -> Option<Finding> {
     let shell_is_on_dds = !shell.has_chosen_plugin() && host.foreign(domain_id).next().is_some();
     let (nodes, uses) = match host.own(domain_id).filter(|domain| has_nodes(domain)) {
         Some(_) if daemon.is_foreign() => ("these nodes", daemon.others.join(", ")),
-        // On some file systems, /proc shows no process in the domain.
+        // On some file systems, /proc links no process to the domain. Trust it only if it links at least one.
         Some(domain) if !domain.has_process(daemon) && host.processes.iter().any(|other| domain.has_process(other)) => {
             ("these nodes", format!("another registry, {}", daemon.domains().next()?.display()))
         }

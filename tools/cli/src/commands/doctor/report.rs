@@ -5,8 +5,9 @@ use crate::format::{count, distinct, indented_json, list, width, wrapped};
 use crate::problem::Problem;
 use std::io::Write;
 
-/// The label under which the last line names the topic or node of a remark. Only the user knows whether it is a fault.
-fn label(remark: &Finding) -> Option<&'static str> {
+/// The heading under which the summary line lists a remark's topic or node. Such remarks are listed because only the
+/// user knows whether they are faults.
+fn summary_heading(remark: &Finding) -> Option<&'static str> {
     match remark.cause {
         Cause::Silent | Cause::Quiet if remark.is_unseen => Some("Silent, or intra-process"),
         Cause::Silent => Some("No message yet"),
@@ -16,7 +17,8 @@ fn label(remark: &Finding) -> Option<&'static str> {
     }
 }
 
-/// What follows that label. One publisher of a topic may stop while the others go on.
+/// The names that the summary line lists for a remark. It names the node too, because only one of a topic's publishers
+/// may have stopped.
 fn subjects(remark: &Finding) -> Vec<String> {
     match (&remark.name, &remark.nodes[..]) {
         (Some(name), [node]) if remark.cause != Cause::Silent => vec![format!("{name} of {node}")],
@@ -29,7 +31,7 @@ fn subjects(remark: &Finding) -> Vec<String> {
 pub enum Style {
     /// The problems and notes, and one line for all else.
     Short,
-    Whole,
+    Verbose,
     Json,
 }
 
@@ -38,18 +40,18 @@ impl Style {
         if is_json {
             Style::Json
         } else if is_verbose {
-            Style::Whole
+            Style::Verbose
         } else {
             Style::Short
         }
     }
 }
 
-/// Fails if a finding is a fault.
+/// Prints the findings, and returns an error if any has the level `Wrong`.
 pub fn print(findings: &[Finding], style: Style) -> Result<(), Problem> {
     let text = match style {
         Style::Json => indented_json(&findings.iter().map(Finding::json).collect()),
-        Style::Whole => Vec::from_iter(findings.iter().flat_map(|finding| lines(finding, width()))).join("\n"),
+        Style::Verbose => Vec::from_iter(findings.iter().flat_map(|finding| lines(finding, width()))).join("\n"),
         Style::Short => short(findings, width()).join("\n"),
     };
     writeln!(std::io::stdout(), "{text}")?;
@@ -64,10 +66,10 @@ fn short(findings: &[Finding], width: usize) -> Vec<String> {
     let mut out: Vec<String> = shown.iter().flat_map(|finding| lines(finding, width)).collect();
     let mut text = if shown.is_empty() { "no problem was found" } else { "no other problem was found" }.to_owned();
     text.extend(
-        rest.iter().filter_map(|it| it.brief.as_ref().filter(|_| it.level == Level::Ok)).map(|it| format!("; {it}")),
+        rest.iter().filter(|it| it.level == Level::Ok).filter_map(|it| it.brief.as_ref()).map(|it| format!("; {it}")),
     );
-    for heading in distinct(rest.iter().filter_map(|it| label(it)).map(str::to_owned)) {
-        let remarks = rest.iter().filter(|finding| label(finding) == Some(&heading));
+    for heading in distinct(rest.iter().filter_map(|it| summary_heading(it)).map(str::to_owned)) {
+        let remarks = rest.iter().filter(|finding| summary_heading(finding) == Some(&heading));
         text += &format!(". {heading}: {}", list(&distinct(remarks.flat_map(|it| subjects(it)))));
     }
     let remarks = rest.iter().filter(|finding| finding.level == Level::Remark).count();

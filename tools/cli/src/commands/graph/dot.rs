@@ -25,7 +25,7 @@ pub fn write(picture: &Picture) -> String {
         let _ = writeln!(out, "  {{ rank={rank}; n{node}; }}");
     }
     for ((from, to), edge) in &picture.arrows {
-        // This output is not measured over time, so a label with rates would be meaningless.
+        // No rates are measured for this format, so keep only labels that name a problem, and not those with numbers.
         let is_marked = edge.has_problem && edge.label.starts_with(char::is_alphabetic);
         let style = if is_marked { format!(" [color=red, label={}]", quoted(&edge.label)) } else { String::new() };
         let _ = writeln!(out, "  n{from} -> n{to}{style};");

@@ -12,11 +12,11 @@ pub fn pack(sizes: &[(f64, f64)]) -> Vec<(f64, f64)> {
     let widest = sizes.iter().map(|(width, _)| *width).fold(0.0, f64::max);
     // Several widths are tried, because some leave less empty space than others.
     let tries = (8..=16).map(|tenths| place(sizes, widest.max((area * RATIO).sqrt() * f64::from(tenths) / 10.0)));
-    tries.min_by(|a, b| screen(a, sizes).total_cmp(&screen(b, sizes))).unwrap_or_default()
+    tries.min_by(|a, b| screen_width(a, sizes).total_cmp(&screen_width(b, sizes))).unwrap_or_default()
 }
 
 /// The width of the smallest screen with the desired ratio that shows all rectangles.
-fn screen(corners: &[(f64, f64)], sizes: &[(f64, f64)]) -> f64 {
+fn screen_width(corners: &[(f64, f64)], sizes: &[(f64, f64)]) -> f64 {
     let ends = corners.iter().zip(sizes).map(|((x, y), (width, height))| (x + width).max((y + height) * RATIO));
     ends.fold(0.0, f64::max)
 }
@@ -28,10 +28,11 @@ fn place(sizes: &[(f64, f64)], limit: f64) -> Vec<(f64, f64)> {
         let placed = || corners.iter().zip(sizes);
         // The y coordinate that the rectangle would get if its left edge were at x.
         let top = |x: f64| {
-            let above = placed().filter(|((left, _), (wide, _))| *left < x + width + GAP && x < left + wide + GAP);
-            above.map(|((_, y), (_, high))| y + high + GAP).fold(0.0, f64::max)
+            let above =
+                placed().filter(|((left, _), (other_w, _))| *left < x + width + GAP && x < left + other_w + GAP);
+            above.map(|((_, y), (_, other_h))| y + other_h + GAP).fold(0.0, f64::max)
         };
-        let lefts = std::iter::once(0.0).chain(placed().map(|((x, _), (wide, _))| x + wide + GAP));
+        let lefts = std::iter::once(0.0).chain(placed().map(|((x, _), (other_w, _))| x + other_w + GAP));
         let free = lefts.filter(|x| x + width <= limit).map(|x| (x, top(x)));
         let best = free.min_by(|a, b| a.1.total_cmp(&b.1).then(a.0.total_cmp(&b.0)));
         corners.push(best.unwrap_or((0.0, 0.0)));
@@ -50,9 +51,11 @@ mod tests {
         let corners = pack(&sizes);
         let sheets: Vec<_> = corners.iter().zip(&sizes).collect();
         for (i, ((x, y), (width, height))) in sheets.iter().enumerate() {
-            for ((other_x, other_y), (wide, high)) in &sheets[..i] {
-                let apart =
-                    x + width <= *other_x || other_x + wide <= *x || y + height <= *other_y || other_y + high <= *y;
+            for ((other_x, other_y), (other_w, other_h)) in &sheets[..i] {
+                let apart = x + width <= *other_x
+                    || other_x + other_w <= *x
+                    || y + height <= *other_y
+                    || other_y + other_h <= *y;
                 assert!(apart, "sheet {i}");
             }
         }

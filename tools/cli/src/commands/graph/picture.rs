@@ -1,4 +1,4 @@
-//! The vertices and arrows of a drawing.
+//! Turns a domain's traffic into the graph to draw: a vertex for each node, topic, service and action, and arrows.
 
 use super::layout::Side;
 use crate::diagnosis::names::is_builtin;
@@ -64,13 +64,13 @@ impl Edge {
 
 impl Picture {
     /// Arrows point in the direction of messages: publisher → topic → subscription, client → service → server. Without
-    /// `all`, what every node has is left out, and actions are one vertex each.
+    /// `all`, the built-in topics and services are skipped, and actions are one vertex each.
     pub fn of(traffic: &Traffic, all: bool) -> Picture {
         let mut picture = Picture::default();
         let mut nodes: Vec<&String> = traffic.contexts.iter().flat_map(|process| &process.nodes).collect();
         nodes.sort_by(|a, b| natural_order(a, b));
         for node in nodes {
-            picture.place_of(Vertex::Node(node.clone()));
+            picture.find_or_add(Vertex::Node(node.clone()));
         }
         let mut topics: Vec<(&TopicTraffic, bool)> = traffic.topics.iter().map(|topic| (topic, false)).collect();
         topics.extend(traffic.services.iter().map(|topic| (topic, true)));
@@ -95,18 +95,18 @@ impl Picture {
     }
 
     fn add(&mut self, vertex: Vertex, topic: &TopicTraffic) {
-        let at = self.place_of(vertex);
+        let at = self.find_or_add(vertex);
         for sender in &topic.senders {
-            let node = self.place_of(Vertex::Node(sender.node.clone()));
-            self.arrows.entry((node, at)).or_default().join(sent(topic, sender));
+            let node = self.find_or_add(Vertex::Node(sender.node.clone()));
+            self.arrows.entry((node, at)).or_default().join(outgoing(topic, sender));
         }
         for reader in &topic.receivers {
-            let node = self.place_of(Vertex::Node(reader.node.clone()));
-            self.arrows.entry((at, node)).or_default().join(read(topic, reader));
+            let node = self.find_or_add(Vertex::Node(reader.node.clone()));
+            self.arrows.entry((at, node)).or_default().join(incoming(topic, reader));
         }
     }
 
-    fn place_of(&mut self, vertex: Vertex) -> usize {
+    fn find_or_add(&mut self, vertex: Vertex) -> usize {
         self.vertices.iter().position(|known| *known == vertex).unwrap_or_else(|| {
             self.vertices.push(vertex);
             self.vertices.len() - 1
@@ -114,7 +114,7 @@ impl Picture {
     }
 }
 
-fn sent(topic: &TopicTraffic, sender: &SenderTraffic) -> Edge {
+fn outgoing(topic: &TopicTraffic, sender: &SenderTraffic) -> Edge {
     let size = sender.size.map(|size| format!(" · {}", bytes(size.into()))).unwrap_or_default();
     let label = if sender.per_second > 0.0 { format!("{}/s{size}", rate(sender.per_second)) } else { String::new() };
     let what = match (sender.total, label.is_empty()) {
@@ -126,7 +126,7 @@ fn sent(topic: &TopicTraffic, sender: &SenderTraffic) -> Edge {
     Edge { label, tooltip, per_second: sender.per_second, has_problem: false }
 }
 
-fn read(topic: &TopicTraffic, reader: &ReceiverTraffic) -> Edge {
+fn incoming(topic: &TopicTraffic, reader: &ReceiverTraffic) -> Edge {
     let per_second = reader.sent_per_second;
     let Some(problem) = &reader.problem else {
         let age = reader.age.map(|age| format!(", {} old when taken", latency(age))).unwrap_or_default();
@@ -145,11 +145,11 @@ fn read(topic: &TopicTraffic, reader: &ReceiverTraffic) -> Edge {
 /// A sensor sends scans, images or point clouds, and reads none. An actuator reads commands, and sends none. A simulator
 /// does both, and counts as a sensor.
 fn side_of(node: &str, topics: &[TopicTraffic]) -> Side {
-    let sent = || topics.iter().filter(|topic| topic.senders.iter().any(|sender| sender.node == node));
-    let read = || topics.iter().filter(|topic| topic.receivers.iter().any(|reader| reader.node == node));
-    if sent().any(is_sensor_data) && !read().any(is_sensor_data) {
+    let outgoing = || topics.iter().filter(|topic| topic.senders.iter().any(|sender| sender.node == node));
+    let incoming = || topics.iter().filter(|topic| topic.receivers.iter().any(|reader| reader.node == node));
+    if outgoing().any(is_sensor_data) && !incoming().any(is_sensor_data) {
         Side::Left
-    } else if read().any(is_command) && !sent().any(is_command) {
+    } else if incoming().any(is_command) && !outgoing().any(is_command) {
         Side::Right
     } else {
         Side::Middle

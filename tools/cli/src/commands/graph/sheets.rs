@@ -5,7 +5,7 @@
 //! of a sheet use, such as /tf, gets a reference next to each node, because lines to all those nodes would hide the
 //! other lines.
 
-use super::layout::{fitting, Arrow, Shape, Side, Sketch, Style};
+use super::layout::{ideal_columns, Arrow, Shape, Side, Sketch, Style};
 use super::picture::{Edge, Picture, Vertex};
 use crate::format::{fit, natural_order};
 use std::collections::{BTreeMap, HashMap};
@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, HashMap};
 const MAX_SHEET_NODES: usize = 30;
 /// A namespace with fewer nodes than this gets no sheet of its own.
 const MIN_SHEET_NODES: usize = 3;
-/// A topic that more nodes of a sheet use than this gets a reference at each node, and no lines to them.
+/// If more nodes of a sheet than this use a topic, each gets a reference instead of a line to the topic.
 const MANY_USERS: usize = 12;
 
 /// Names with more characters than this are shortened.
@@ -24,7 +24,6 @@ const MAX_NAME_WIDTH: usize = 34;
 const NAME_CHAR_WIDTH: f64 = 7.25;
 const LABEL_CHAR_WIDTH: f64 = 6.05;
 
-/// A part of a picture.
 pub struct Sheet<'a> {
     pub title: String,
     pub items: Vec<Item>,
@@ -58,7 +57,7 @@ pub fn divide(picture: &Picture) -> Vec<Sheet<'_>> {
     let nodes: Vec<usize> = (0..picture.vertices.len()).filter(is_node).collect();
     let mut groups = Vec::new();
     by_namespace(picture, nodes, &mut groups);
-    let mut parts: Vec<Group> = groups.into_iter().flat_map(|group| cut(picture, group)).collect();
+    let mut parts: Vec<Group> = groups.into_iter().flat_map(|group| split_long_chain(picture, group)).collect();
     if let [whole] = &mut parts[..] {
         // A single sheet needs no title. A sheet without a title shows full names.
         whole.title.clear();
@@ -66,6 +65,7 @@ pub fn divide(picture: &Picture) -> Vec<Sheet<'_>> {
     parts.iter().map(|group| sheet(picture, group)).collect()
 }
 
+/// Splits `nodes` recursively by namespace while there are too many for a sheet, and appends the groups to `found`.
 fn by_namespace(picture: &Picture, nodes: Vec<usize>, found: &mut Vec<Group>) {
     let names: Vec<&str> = nodes.iter().map(|&i| picture.vertices[i].name()).collect();
     let title = common_namespace(&names);
@@ -110,21 +110,21 @@ fn common_namespace<'a>(names: &[&'a str]) -> &'a str {
 }
 
 /// Divides a large group whose longest chain of nodes would make its sheet much too wide.
-fn cut(picture: &Picture, group: Group) -> Vec<Group> {
+fn split_long_chain(picture: &Picture, group: Group) -> Vec<Group> {
     if group.nodes.len() <= MAX_SHEET_NODES {
         return vec![group];
     }
     let whole = sheet(picture, &group);
     let columns = whole.sketch(picture).columns();
-    let fitting = fitting(whole.items.len());
-    if columns.iter().max().is_none_or(|&last| last < 3 * fitting) {
+    let ideal_columns = ideal_columns(whole.items.len());
+    if columns.iter().max().is_none_or(|&last| last < 3 * ideal_columns) {
         return vec![group];
     }
     let mut parts: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for (item, column) in whole.items.iter().zip(&columns) {
         if let Item::Vertex(vertex) = item {
             if matches!(picture.vertices[*vertex], Vertex::Node(_)) {
-                parts.entry(column / (2 * fitting)).or_default().push(*vertex);
+                parts.entry(column / (2 * ideal_columns)).or_default().push(*vertex);
             }
         }
     }
@@ -142,9 +142,9 @@ struct Users<'a> {
 
 fn sheet<'a>(picture: &'a Picture, group: &Group) -> Sheet<'a> {
     let mut sheet = Sheet { title: group.title.clone(), items: Vec::new(), arrows: Vec::new() };
-    let mut known: HashMap<usize, usize> = HashMap::new();
+    let mut item_of_node: HashMap<usize, usize> = HashMap::new();
     for &node in &group.nodes {
-        known.insert(node, sheet.add(Item::Vertex(node)));
+        item_of_node.insert(node, sheet.add(Item::Vertex(node)));
     }
     let mut users: BTreeMap<usize, Users<'a>> = BTreeMap::new();
     for (&(from, to), edge) in &picture.arrows {
@@ -154,26 +154,31 @@ fn sheet<'a>(picture: &'a Picture, group: &Group) -> Sheet<'a> {
         }
     }
     for (topic, Users { into, out }) in users {
-        let is_here = |(node, _): &(usize, &Edge)| known.contains_key(node);
+        let is_here = |(node, _): &(usize, &Edge)| item_of_node.contains_key(node);
         let (into, senders): (Vec<_>, Vec<_>) = into.into_iter().partition(is_here);
         let (out, readers): (Vec<_>, Vec<_>) = out.into_iter().partition(is_here);
         if into.is_empty() && out.is_empty() {
             continue;
         }
         let here = sheet.add(Item::Vertex(topic));
-        let mut elsewhere = [senders, readers].map(|users| users.iter().map(|(node, _)| *node).collect::<Vec<_>>());
+        // These lists have the nodes that get no line to the topic: those of other sheets, and those with a reference.
+        let mut senders: Vec<usize> = senders.iter().map(|(node, _)| *node).collect();
+        let mut readers: Vec<usize> = readers.iter().map(|(node, _)| *node).collect();
         let is_referenced = into.len() + out.len() > MANY_USERS;
         for (node, edge) in into {
             let to = if is_referenced { sheet.add(Item::Reference(vec![topic])) } else { here };
-            sheet.arrows.push(SheetArrow { from: known[&node], to, edge: Some(edge) });
-            elsewhere[0].extend(is_referenced.then_some(node));
+            sheet.arrows.push(SheetArrow { from: item_of_node[&node], to, edge: Some(edge) });
+            if is_referenced {
+                senders.push(node);
+            }
         }
         for (node, edge) in out {
             let from = if is_referenced { sheet.add(Item::Reference(vec![topic])) } else { here };
-            sheet.arrows.push(SheetArrow { from, to: known[&node], edge: Some(edge) });
-            elsewhere[1].extend(is_referenced.then_some(node));
+            sheet.arrows.push(SheetArrow { from, to: item_of_node[&node], edge: Some(edge) });
+            if is_referenced {
+                readers.push(node);
+            }
         }
-        let [senders, readers] = elsewhere;
         if !senders.is_empty() {
             let from = sheet.add(Item::Reference(senders));
             sheet.arrows.push(SheetArrow { from, to: here, edge: None });
@@ -199,8 +204,8 @@ impl Sheet<'_> {
                 let name = picture.vertices[*vertex].name();
                 let namespace = self.title.split(' ').next().unwrap_or_default();
                 let relative = name.strip_prefix(namespace).and_then(|rest| rest.strip_prefix('/'));
-                let relative = relative.filter(|_| !namespace.is_empty());
-                fit(relative.unwrap_or(name), MAX_NAME_WIDTH)
+                let shown = if namespace.is_empty() { name } else { relative.unwrap_or(name) };
+                fit(shown, MAX_NAME_WIDTH)
             }
             Item::Reference(vertices) => match &vertices[..] {
                 [vertex] => fit(picture.vertices[*vertex].name(), MAX_NAME_WIDTH),

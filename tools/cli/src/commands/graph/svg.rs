@@ -13,9 +13,9 @@ use std::fmt::{Display, Formatter, Write};
 const MARGIN: f64 = 20.0;
 const PADDING: f64 = 14.0;
 /// The height of a line of the heading, and of a sheet's title.
-const LINE: f64 = 20.0;
+const LINE_HEIGHT: f64 = 20.0;
 /// The width of a character of the heading.
-const CHARACTER: f64 = 7.9;
+const HEADING_CHAR_WIDTH: f64 = 7.9;
 /// The heading lists at most this many findings.
 const MAX_FINDINGS: usize = 8;
 /// A longer finding is shortened in the heading.
@@ -43,15 +43,15 @@ pub fn draw(picture: &Picture, traffic: &Traffic) -> String {
     let sheets = divide(picture);
     let layouts: Vec<Layout> = sheets.iter().map(|sheet| sheet.sketch(picture).layout()).collect();
     // A single sheet needs no frame.
-    let (padding, title) = if sheets.len() > 1 { (PADDING, LINE + 4.0) } else { (0.0, 0.0) };
+    let (padding, title) = if sheets.len() > 1 { (PADDING, LINE_HEIGHT + 4.0) } else { (0.0, 0.0) };
     let size = |layout: &Layout| (layout.width + 2.0 * padding, layout.height + title + padding);
     let sizes: Vec<(f64, f64)> = layouts.iter().map(size).collect();
     let corners = pack(&sizes);
     let mut heading = String::new();
-    let (wide, high) = heading_of(picture, traffic, &mut heading);
-    let right = corners.iter().zip(&sizes).map(|((x, _), (width, _))| x + width).fold(wide, f64::max);
+    let (heading_width, heading_height) = write_heading(picture, traffic, &mut heading);
+    let right = corners.iter().zip(&sizes).map(|((x, _), (width, _))| x + width).fold(heading_width, f64::max);
     let bottom = corners.iter().zip(&sizes).map(|((_, y), (_, height))| y + height).fold(0.0, f64::max);
-    let (width, height) = ((right + 2.0 * MARGIN).ceil(), (bottom + high + 2.0 * MARGIN).ceil());
+    let (width, height) = ((right + 2.0 * MARGIN).ceil(), (bottom + heading_height + 2.0 * MARGIN).ceil());
     let mut out = String::new();
     put!(
         out,
@@ -60,7 +60,7 @@ pub fn draw(picture: &Picture, traffic: &Traffic) -> String {
     out.push_str(HEAD);
     out.push_str(&heading);
     for ((sheet, layout), ((x, y), (width, height))) in sheets.iter().zip(&layouts).zip(corners.iter().zip(&sizes)) {
-        let (x, y) = (x + MARGIN, y + MARGIN + high);
+        let (x, y) = (x + MARGIN, y + MARGIN + heading_height);
         if sheets.len() > 1 {
             put!(
                 out,
@@ -85,13 +85,13 @@ pub fn draw(picture: &Picture, traffic: &Traffic) -> String {
 }
 
 /// Writes the heading: the numbers of vertices, the legend and the findings. Returns the heading's width and height.
-fn heading_of(picture: &Picture, traffic: &Traffic, out: &mut String) -> (f64, f64) {
-    let of = |is: fn(&Vertex) -> bool| picture.vertices.iter().filter(|vertex| is(vertex)).count();
-    let mut parts = vec![count(of(|vertex| matches!(vertex, Vertex::Node(_))), "node")];
+fn write_heading(picture: &Picture, traffic: &Traffic, out: &mut String) -> (f64, f64) {
+    let count_of = |is: fn(&Vertex) -> bool| picture.vertices.iter().filter(|vertex| is(vertex)).count();
+    let mut parts = vec![count(count_of(|vertex| matches!(vertex, Vertex::Node(_))), "node")];
     let others: [(usize, &str); 3] = [
-        (of(|vertex| matches!(vertex, Vertex::Topic(_))), "topic"),
-        (of(|vertex| matches!(vertex, Vertex::Service(_))), "service"),
-        (of(|vertex| matches!(vertex, Vertex::Action(_))), "action"),
+        (count_of(|vertex| matches!(vertex, Vertex::Topic(_))), "topic"),
+        (count_of(|vertex| matches!(vertex, Vertex::Service(_))), "service"),
+        (count_of(|vertex| matches!(vertex, Vertex::Action(_))), "action"),
     ];
     parts.extend(others.iter().filter(|(n, _)| *n > 0).map(|(n, what)| count(*n, what)));
     let mut title = format!("Domain {}: {}", traffic.domain, parts.join(", "));
@@ -100,17 +100,17 @@ fn heading_of(picture: &Picture, traffic: &Traffic, out: &mut String) -> (f64, f
     }
     let mut y = MARGIN + 12.0;
     put!(out, r##"<text x="{MARGIN}" y="{}" font-size="13" font-weight="bold">{}</text>"##, Px(y), Text(&title));
-    let mut widest = title.chars().count() as f64 * CHARACTER;
-    y += LINE;
+    let mut widest = title.chars().count() as f64 * HEADING_CHAR_WIDTH;
+    y += LINE_HEIGHT;
     widest = widest.max(legend(out, y, &others));
     let findings: Vec<String> =
         traffic.findings.iter().map(|finding| fit(finding.summary(), MAX_FINDING_WIDTH)).collect();
     let more = findings.len().saturating_sub(MAX_FINDINGS);
     let more = (more > 0).then(|| format!("and {more} more"));
     for line in findings.iter().take(MAX_FINDINGS).chain(&more) {
-        y += LINE;
+        y += LINE_HEIGHT;
         put!(out, r##"<text x="{MARGIN}" y="{}" font-size="13" fill="#c8102e">{}</text>"##, Px(y), Text(line));
-        widest = widest.max(line.chars().count() as f64 * CHARACTER);
+        widest = widest.max(line.chars().count() as f64 * HEADING_CHAR_WIDTH);
     }
     (widest, y - MARGIN + 16.0)
 }
@@ -124,7 +124,7 @@ fn legend(out: &mut String, y: f64, others: &[(usize, &str); 3]) -> f64 {
         (others[2].0 > 0, "action", ACTION),
     ];
     let mut x = MARGIN;
-    for (_, name, (corner, fill, stroke)) in styles.into_iter().filter(|(is_there, ..)| *is_there) {
+    for (_, name, (corner, fill, stroke)) in styles.into_iter().filter(|(is_present, ..)| *is_present) {
         let width = name.len() as f64 * 7.25 + 14.0;
         put!(
             out,
@@ -252,9 +252,9 @@ impl Page<'_> {
                     Vertex::Service(_) => SERVICE,
                     Vertex::Action(_) => ACTION,
                 };
-                let slow =
+                let has_problem =
                     self.sheet.arrows.iter().any(|arrow| arrow.to == item && arrow.edge.is_some_and(|s| s.has_problem));
-                let (stroke, strong) = if slow { ("#c8102e", r##" stroke-width="2""##) } else { (stroke, "") };
+                let (stroke, strong) = if has_problem { ("#c8102e", r##" stroke-width="2""##) } else { (stroke, "") };
                 put!(
                     out,
                     r##"<g><title>{}</title><rect class="thing" x="{}" y="{}" width="{}" height="{}" rx="{corner}" fill="{fill}" stroke="{stroke}"{strong}/><text x="{middle}" y="{base}" text-anchor="middle">{text}</text></g>"##,

@@ -84,13 +84,13 @@ const RATE_STEP: f64 = 1.1;
 /// A player in the background checks this often whether it is in the foreground again.
 const POLL_PERIOD: Duration = Duration::from_millis(500);
 
-/// The settings of the terminal while the program listens.
-static LISTENING: Mutex<Option<Termios>> = Mutex::new(None);
+/// The terminal settings for reading keys, which `reapply_settings` restores after a SIGCONT.
+static KEY_SETTINGS: Mutex<Option<Termios>> = Mutex::new(None);
 
 /// The keyboard controls of `ros2 bag play`. The terminal is set to deliver each key at once, without echo; Ctrl-C,
 /// Ctrl-Z and output work as usual. Dropping this restores the terminal's settings.
 struct Keyboard {
-    before: Termios,
+    original: Termios,
 }
 
 impl Keyboard {
@@ -99,11 +99,11 @@ impl Keyboard {
         if !stdin().is_terminal() || !is_in_foreground() {
             return None;
         }
-        let before = tcgetattr(stdin()).ok()?;
-        let mut listening = before.clone();
-        listening.local_flags.remove(LocalFlags::ICANON | LocalFlags::ECHO);
-        *LISTENING.lock().unwrap_or_else(PoisonError::into_inner) = Some(listening);
-        let keyboard = Keyboard { before };
+        let original = tcgetattr(stdin()).ok()?;
+        let mut settings = original.clone();
+        settings.local_flags.remove(LocalFlags::ICANON | LocalFlags::ECHO);
+        *KEY_SETTINGS.lock().unwrap_or_else(PoisonError::into_inner) = Some(settings);
+        let keyboard = Keyboard { original };
         reapply_settings();
         let control = control.clone();
         std::thread::Builder::new().name("keys".into()).spawn(move || listen(&control)).ok()?;
@@ -113,28 +113,27 @@ impl Keyboard {
 
 impl Drop for Keyboard {
     fn drop(&mut self) {
-        *LISTENING.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *KEY_SETTINGS.lock().unwrap_or_else(PoisonError::into_inner) = None;
         if is_in_foreground() {
-            let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.before);
+            let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.original);
         }
     }
 }
 
 /// Sets the terminal up again after the program was stopped.
 fn reapply_settings() {
-    let listening = LISTENING.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(listening) = listening.as_ref().filter(|_| is_in_foreground()) {
-        let _ = tcsetattr(stdin(), SetArg::TCSANOW, listening);
+    let settings = KEY_SETTINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(settings) = settings.as_ref().filter(|_| is_in_foreground()) {
+        let _ = tcsetattr(stdin(), SetArg::TCSANOW, settings);
     }
 }
 
-/// Whether the program runs in the foreground of its terminal.
 fn is_in_foreground() -> bool {
     tcgetpgrp(stdin()).is_ok_and(|group| group == getpgrp())
 }
 
 fn listen(control: &PlayControl) {
-    // Reading the terminal from the background would stop the program. With the signal blocked, reading fails.
+    // A read from the background raises SIGTTIN, which stops the program. With the signal blocked, the read just fails.
     let _ = SigSet::from(Signal::SIGTTIN).thread_block();
     let mut keys = [0; 64];
     loop {
@@ -148,7 +147,7 @@ fn listen(control: &PlayControl) {
     }
 }
 
-/// A terminal sends an arrow as three bytes.
+/// Handles space and the arrow keys. An arrow is an escape sequence that ends in `A` (up), `B` (down) or `C` (right).
 fn handle_keys(mut keys: &[u8], control: &PlayControl) {
     while let [first, rest @ ..] = keys {
         keys = rest;

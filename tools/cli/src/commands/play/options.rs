@@ -1,4 +1,5 @@
-//! The command line of `shoal play`. It takes every option of `ros2 bag play`, if only to refuse it.
+//! The command line of `shoal play`. It parses every option of `ros2 bag play`, so that an unsupported one gets an
+//! explanation. [`Options::resolve`] converts the arguments to the player's options.
 
 use crate::problem::Problem;
 use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
@@ -75,7 +76,7 @@ pub struct Options {
     playback_duration: Option<Duration>,
     /// Play up to this time, in seconds since 1970; -1: all. With --playback-duration, the later end counts
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, conflicts_with = "playback_until_nsec")]
-    #[arg(value_parser = moment)]
+    #[arg(value_parser = epoch_nanos)]
     playback_until_sec: Option<i64>,
     /// Like --playback-until-sec, in nanoseconds
     #[arg(long, value_name = "NANOSECONDS", allow_negative_numbers = true)]
@@ -246,7 +247,7 @@ impl Options {
             Names { topics, services, actions, ..Names::default() }
         };
         let named = names(&self.topics, &self.services, &self.actions);
-        // Without a choice, everything is played that was recorded, also hidden topics.
+        // If the user selects nothing, everything in the bag is played, including hidden topics.
         let all = named.is_empty() && self.regex.is_none();
         Ok(Selection::of(Wanted {
             named,
@@ -267,22 +268,20 @@ fn rate(text: &str) -> Result<f64, String> {
     within(bare, 0.001..=1000.0, "rate; give how many times as fast, such as 0.5 or 2")
 }
 
-/// Parses a frequency in Hz.
 fn frequency(text: &str) -> Result<f64, String> {
     within(text, 0.001..=10_000.0, "frequency; give a number of Hz, such as 40, and name the bag before --clock")
 }
 
-/// How many messages to read ahead.
 fn message_count(text: &str) -> Result<usize, String> {
     within(text, 1.0..=1e9, "number of messages; give one such as 1000").map(|number| number as usize)
 }
 
 /// Parses seconds since 1970 into nanoseconds. An `f64` has too few digits for the times that `shoal info` prints.
-fn moment(text: &str) -> Result<i64, String> {
+fn epoch_nanos(text: &str) -> Result<i64, String> {
     let seconds = text.parse::<f64>().ok().filter(|seconds| !seconds.is_nan());
     let seconds = seconds.ok_or_else(|| format!("'{text}' is not a time; give seconds since 1970, or -1 for all"))?;
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let exact = format!("{whole}{fraction:0<9.9}").parse().ok().filter(|_| !text.contains(['e', 'E']));
+    let exact = if text.contains(['e', 'E']) { None } else { format!("{whole}{fraction:0<9.9}").parse().ok() };
     Ok(exact.unwrap_or((seconds * 1e9) as i64))
 }
 
@@ -308,12 +307,13 @@ mod tests {
     fn numbers_are_read_as_people_write_them() {
         assert_eq!([rate("0.5"), rate("2x"), frequency("40")], [Ok(0.5), Ok(2.0), Ok(40.0)]);
         assert_eq!((message_count("10"), milliseconds("1500")), (Ok(10), Ok(Duration::from_millis(1500))));
-        let moments = ["1700000000.123456789", "1700000000.1", "1.7e9", "-1"].map(|text| moment(text).expect("a time"));
+        let moments =
+            ["1700000000.123456789", "1700000000.1", "1.7e9", "-1"].map(|text| epoch_nanos(text).expect("a time"));
         assert_eq!(
             moments,
             [1_700_000_000_123_456_789, 1_700_000_000_100_000_000, 17 * 10_i64.pow(17), -1_000_000_000]
         );
-        assert!(moment("nan").is_err());
+        assert!(epoch_nanos("nan").is_err());
         for wrong in ["", "fast", "1/2"] {
             assert!(rate(wrong).is_err_and(|text| text.contains("such as 0.5")), "{wrong}");
         }

@@ -7,7 +7,6 @@ use shoal_bags::{PlayEnd, PlayEvent, PlayProgress, PlayReport, Undelivered};
 use shoal_shm::arena::KEEP;
 use std::time::Duration;
 
-/// Prints the player's events.
 pub struct Reporter {
     quiet: bool,
     line: StatusLine,
@@ -40,7 +39,8 @@ impl Reporter {
             self.line.print(&format!("{messages} of {topic} could not be sent: {reason}"));
         }
         for reader in &report.undelivered {
-            // A shortage of memory never removes the unread messages of an ended player that uses little memory.
+            // With `--quiet`, report unread messages only if they are at risk. Up to `KEEP` bytes are never evicted
+            // after the player exits.
             if reader.is_loss() || reader.topic_bytes > KEEP || !self.quiet {
                 self.line.print(&undelivered(reader));
             }

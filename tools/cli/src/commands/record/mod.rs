@@ -27,27 +27,27 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches) -> Result<(), Problem> {
-    // A program gets each printed line as a warning, so it gets no advice.
+    // A parent program reports each line that we print as a warning, so print no advice for it.
     let is_for_a_program = options.frames.is_some() || options.say_closed;
     if is_for_a_program {
         parent::drop_inherited_state()?;
     } else {
         ros2_compat::explain_dash_d(Some(place.domain()));
     }
-    let wanted = options.resolve(place.joinable()?, matches)?;
-    let has_snapshots = wanted.has_snapshots();
-    let writes_only_snapshots = wanted.snapshots.is_some();
-    let is_black_box = wanted.black_box.is_some();
-    let recorder = Recorder::new(wanted).map_err(|error| match error {
+    let record_options = options.resolve(place.joinable()?, matches)?;
+    let has_snapshots = record_options.has_snapshots();
+    let writes_only_snapshots = record_options.snapshots.is_some();
+    let is_black_box = record_options.black_box.is_some();
+    let recorder = Recorder::new(record_options).map_err(|error| match error {
         Error::DiskFull { path, free } => Problem::DiskFull { folder: path, free },
         error => error.into(),
     })?;
     forward_signals(recorder.control())?;
     if is_black_box {
-        // If a service manager waits for this in vain, it reports its time-out.
+        // The error is ignored: a service manager that misses the notification reports its own time-out.
         let _ = report_ready();
     }
-    let pending = Arc::new(Pending::default());
+    let pending = Arc::new(PendingCommand::default());
     if options.commands {
         Commands { control: recorder.control(), has_snapshots, in_frames: options.frames.is_some() }
             .spawn(Arc::clone(&pending))?;
@@ -77,7 +77,7 @@ fn forward_signals(control: Control) -> std::io::Result<()> {
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever() {
             match signal {
-                // A process ignores SIGURG by default, so it cannot kill a recorder that is still starting.
+                // SIGURG is ignored by default, so it cannot kill a recorder that has no handler yet.
                 SIGURG => control.report_failed_node(),
                 SIGUSR1 => control.snapshot(),
                 SIGUSR2 => control.toggle_pause(),
@@ -99,14 +99,14 @@ fn report_ready() -> std::io::Result<()> {
     UnixDatagram::unbound()?.send_to_addr(b"READY=1", &address).map(drop)
 }
 
-/// How long a recorder that has ended waits for a program that does not read its answers.
+/// How long the process waits at its exit for the parent program to read the last answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether a command has not been answered yet.
 #[derive(Default)]
-struct Pending(Mutex<bool>, Condvar);
+struct PendingCommand(Mutex<bool>, Condvar);
 
-impl Pending {
+impl PendingCommand {
     fn set(&self, is_pending: bool) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = is_pending;
         self.1.notify_all();
@@ -128,8 +128,8 @@ struct Commands {
 }
 
 impl Commands {
-    /// Starts a thread that carries out the commands from the standard input. The recording ends with that input.
-    fn spawn(self, pending: Arc<Pending>) -> std::io::Result<()> {
+    /// Starts a thread that carries out the commands from the standard input. At end of input, the recording stops.
+    fn spawn(self, pending: Arc<PendingCommand>) -> std::io::Result<()> {
         std::thread::Builder::new().name("commands".into()).spawn(move || {
             let _ = stdin().lines().map_while(Result::ok).try_for_each(|line| {
                 pending.set(true);

@@ -1,4 +1,5 @@
-//! The command line of `shoal record`. It takes every option of `ros2 bag record`, if only to refuse it.
+//! The command line of `shoal record`. It parses every option of `ros2 bag record`, so that an unsupported one gets an
+//! explanation. [`Options::resolve`] converts the arguments to the recorder's options.
 
 use crate::frames;
 use crate::problem::Problem;
@@ -183,11 +184,14 @@ impl Options {
         if self.buffer.is_some() && self.lock_step {
             no_effect("--buffer", "with --lock-step, publishers keep all messages of a step");
         }
-        // A recorder that a program controls offers no services by default, so it cannot take calls meant for the
-        // user's recorder.
+        // With `--commands`, a program controls the recorder. It then offers no services by default, so that it cannot
+        // intercept calls meant for the user's recorder.
         let default_services = if black_box.is_some() { BLACK_BOX_NODE } else { "rosbag2_recorder" };
         let default_node = if black_box.is_some() { BLACK_BOX_NODE } else { &defaults.node_name };
-        let services = self.node_name.clone().or_else(|| (!self.commands).then(|| default_services.into()));
+        let services = match &self.node_name {
+            None if !self.commands => Some(default_services.into()),
+            name => name.clone(),
+        };
         let node_name = self.node_name.clone().unwrap_or_else(|| default_node.into());
         Ok(RecordOptions {
             compression: self.storage.compression()?,
@@ -326,10 +330,10 @@ impl Choice {
     /// With `defaults_to_all`, a command line that chooses nothing chooses all topics, services and actions.
     fn selection(&self, defaults_to_all: bool, matches: &ArgMatches) -> Result<Selection, Problem> {
         let lists = [&self.names, &self.topics, &self.services, &self.actions, &self.topic_types];
-        let has_any = lists.iter().any(|list| !list.is_empty()) || self.regex.is_some();
+        let has_names = lists.iter().any(|list| !list.is_empty()) || self.regex.is_some();
         let has_all = self.all || self.all_topics || self.all_services || self.all_actions;
-        let is_everything = defaults_to_all && !has_any && !has_all;
-        let all = is_everything || self.all || self.all_by_default && !has_any && !has_all;
+        let is_everything = defaults_to_all && !has_names && !has_all;
+        let all = is_everything || self.all || (self.all_by_default && !has_names && !has_all);
         let all_topics = all || self.all_topics;
         if self.include_hidden_topics && !all_topics && self.topic_types.is_empty() {
             no_effect("--include-hidden-topics", "hidden topics that are named or match -e are recorded anyway");
@@ -361,7 +365,8 @@ impl Choice {
         Ok(Selection::of(wanted)?)
     }
 
-    /// In `--all --exclude /a /b`, the name `/b` is a topic to record, although the user means to leave it out.
+    /// Rejects a likely mistake: `--exclude` takes one pattern, so `--all --exclude /a /b` would record `/b`. `others`
+    /// is the selection without the positional names.
     fn check_names(&self, others: &Wanted, matches: &ArgMatches) -> Result<(), Problem> {
         let Some(matches) = matches.subcommand_matches("record") else { return Ok(()) };
         for (name, index) in self.names.iter().zip(matches.indices_of("names").into_iter().flatten()) {
@@ -417,7 +422,7 @@ enum Mode {
 }
 
 impl Storage {
-    /// Fails for a format that is not written.
+    /// Returns the compression, or an error if the options ask for a format that the recorder cannot write.
     fn compression(&self) -> Result<Compression, Problem> {
         if self.storage == Some(StorageId::Sqlite3) {
             let why = "SQLite bags are only read; record MCAP, and convert it with `ros2 bag convert` if you need to";

@@ -9,12 +9,12 @@ use shoal_bags::{End, Event, Progress, Report};
 pub struct Reporter {
     quiet: bool,
     line: StatusLine,
-    before: Progress,
+    previous: Progress,
 }
 
 impl Reporter {
     pub fn new(quiet: bool) -> Reporter {
-        Reporter { quiet, line: StatusLine::new(), before: Progress::default() }
+        Reporter { quiet, line: StatusLine::new(), previous: Progress::default() }
     }
 
     pub fn on_event(&mut self, event: &Event) {
@@ -86,8 +86,8 @@ impl Reporter {
     }
 
     fn show(&mut self, now: Progress) {
-        self.line.show(&progress(self.before, now));
-        self.before = now;
+        self.line.show(&progress(self.previous, now));
+        self.previous = now;
     }
 }
 
@@ -114,10 +114,9 @@ fn messages(n: u64) -> String {
     count(n as usize, "message")
 }
 
-/// The line with the progress since `before`.
-fn progress(before: Progress, now: Progress) -> String {
-    let seconds = (now.elapsed - before.elapsed).as_secs_f64().max(0.001);
-    let rate = |now: u64, before: u64| now.saturating_sub(before) as f64 / seconds;
+fn progress(previous: Progress, now: Progress) -> String {
+    let seconds = (now.elapsed - previous.elapsed).as_secs_f64().max(0.001);
+    let rate = |now: u64, previous: u64| now.saturating_sub(previous) as f64 / seconds;
     let (minutes, second) = (now.elapsed.as_secs() / 60, now.elapsed.as_secs() % 60);
     let dropped = if now.dropped == 0 { String::new() } else { format!("   {} dropped", now.dropped) };
     format!(
@@ -125,9 +124,9 @@ fn progress(before: Progress, now: Progress) -> String {
         if now.paused { " paused" } else { "" },
         count(now.topics, "topic"),
         messages(now.messages),
-        rate(now.messages, before.messages),
+        rate(now.messages, previous.messages),
         bytes(now.bytes),
-        bytes(rate(now.bytes, before.bytes) as u64),
+        bytes(rate(now.bytes, previous.bytes) as u64),
     )
 }
 

@@ -46,9 +46,7 @@ impl Meter<'_> {
     }
 }
 
-/// The time over which growth is measured.
-const WINDOW: Duration = Duration::from_secs(30);
-/// Growth of fewer bytes than this is not reported.
+const GROWTH_WINDOW: Duration = Duration::from_secs(30);
 const MIN_GROWTH_BYTES: u64 = 1 << 20;
 
 /// The memory of each context at earlier measurements. Every node allocates memory when it starts, so only steady
@@ -58,7 +56,7 @@ pub struct MemoryHistory {
     past: VecDeque<(Instant, HashMap<u64, u64>)>,
 }
 
-/// By how much the memory of a context has grown, and in which time.
+/// How much a context's memory has grown, and over what time.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct Growth {
     pub bytes: u64,
@@ -69,7 +67,7 @@ impl MemoryHistory {
     /// Adds a measurement, and returns the contexts whose memory has grown in both halves of the window.
     pub fn add(&mut self, now: Instant, traffic: &Traffic) -> HashMap<u64, Growth> {
         let sizes: HashMap<u64, u64> = traffic.contexts.iter().map(|process| (process.id, process.memory)).collect();
-        while self.past.front().is_some_and(|(at, _)| now - *at > WINDOW) {
+        while self.past.front().is_some_and(|(at, _)| now - *at > GROWTH_WINDOW) {
             self.past.pop_front();
         }
         let grown = sizes.iter().filter_map(|(&id, &size)| Some((id, self.growth(now, id, size)?))).collect();
@@ -78,11 +76,11 @@ impl MemoryHistory {
     }
 
     fn growth(&self, now: Instant, id: u64, size: u64) -> Option<Growth> {
-        let known: Vec<(Instant, u64)> =
+        let history: Vec<(Instant, u64)> =
             self.past.iter().filter_map(|(at, sizes)| Some((*at, *sizes.get(&id)?))).collect();
-        let (since, first) = *known.first()?;
-        let half = known[known.len() / 2].1;
-        let is_steady = known.len() >= 4 && first < half && half < size;
+        let (since, first) = *history.first()?;
+        let midway = history[history.len() / 2].1;
+        let is_steady = history.len() >= 4 && first < midway && midway < size;
         let growth = Growth { bytes: size.saturating_sub(first), time: now - since };
         (is_steady && growth.bytes >= MIN_GROWTH_BYTES).then_some(growth)
     }

@@ -1,4 +1,4 @@
-//! The lines of one screen or printout.
+//! Builds the lines of `top`: a summary, the problems, the table and, in a terminal, the key help.
 
 use super::meter::Growth;
 use super::rows::{rows, Rows};
@@ -17,10 +17,10 @@ pub fn nobody(sentences: &[String], width: usize) -> Vec<Line> {
 
 /// All lines, for a pipe or a file.
 pub fn printout(traffic: &Traffic, view: &View, width: usize) -> Vec<Line> {
-    let nobody_grows = HashMap::new();
+    let no_growth = HashMap::new();
     let mut lines = summary(traffic, width);
-    lines.extend(problems(traffic, &nobody_grows, width, usize::MAX));
-    let Rows { heading, lines: rows, hidden } = rows(traffic, view, &nobody_grows, width);
+    lines.extend(problems(traffic, &no_growth, width, usize::MAX));
+    let Rows { heading, lines: rows, hidden } = rows(traffic, view, &no_growth, width);
     lines.extend(hidden_columns(&hidden, width));
     lines.push(Line::new("", Tone::Plain));
     lines.push(Line::new(heading, Tone::Heading));
@@ -43,11 +43,11 @@ pub fn screen(
     lines.push(Line::new(heading, Tone::Heading));
     let room = height.saturating_sub(lines.len() + 1);
     view.scroll = view.scroll.min(rows.len().saturating_sub(room));
-    let hidden = rows.len().saturating_sub(room);
+    let hidden_rows = rows.len().saturating_sub(room);
     lines.extend(rows.into_iter().skip(view.scroll).take(room).map(|(text, tone)| Line::new(text, tone)));
     lines.truncate(height.saturating_sub(1));
     lines.resize(height.saturating_sub(1), Line::new("", Tone::Plain));
-    lines.push(keys(view, hidden, width));
+    lines.push(key_help(view, hidden_rows, width));
     lines
 }
 
@@ -88,15 +88,15 @@ fn sim_time(time: SimTime) -> String {
 /// The lines above the table: at most `max_lines` findings, drops of bridges, and warnings of growing memory.
 fn problems(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, max_lines: usize) -> Vec<Line> {
     let longest = (width / 2).max(10);
-    let slow = traffic.findings.iter().map(|finding| (finding.summary().to_owned(), Tone::Bad));
+    let findings = traffic.findings.iter().map(|finding| (finding.summary().to_owned(), Tone::Bad));
     let grows = traffic.contexts.iter().filter_map(|process| {
         let growth = growing.get(&process.id)?;
         let who = process.nodes.first().map_or_else(|| format!("process {}", process.pid), |node| fit(node, longest));
         let (bytes, seconds) = (bytes(growth.bytes), growth.time.as_secs());
-        Some((format!("the memory of {who} grows: {bytes} more in {seconds} s"), Tone::Watch))
+        Some((format!("the memory of {who} grows: {bytes} more in {seconds} s"), Tone::Warning))
     });
-    let drops = traffic.bridges.iter().flat_map(bridges::drops).map(|text| (text, Tone::Watch));
-    let all: Vec<(String, Tone)> = slow.chain(drops).chain(grows).collect();
+    let drops = traffic.bridges.iter().flat_map(bridges::drops).map(|text| (text, Tone::Warning));
+    let all: Vec<(String, Tone)> = findings.chain(drops).chain(grows).collect();
     // If not all entries fit, the last line counts the entries that are left out.
     let shown = if all.len() <= max_lines { all.len() } else { max_lines.saturating_sub(1) };
     let more = all.len() - shown;
@@ -107,7 +107,7 @@ fn problems(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, max
     if more > 0 {
         lines.push(Line::new(fit(&format!("  and {more} more"), width), Tone::Bad));
     }
-    if let Some(finding) = traffic.findings.first().filter(|_| shown > 0) {
+    if let Some(finding) = traffic.findings.iter().take(shown).next() {
         let node = match &finding.nodes[..] {
             [node] if finding.cause.is_slowness() => node,
             _ => "",
@@ -118,7 +118,7 @@ fn problems(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, max
     lines
 }
 
-fn keys(view: &View, hidden: usize, width: usize) -> Line {
+fn key_help(view: &View, hidden: usize, width: usize) -> Line {
     if view.is_typing {
         return Line::new(
             fit(&format!("show only: {}_   enter: keep   esc: show all", view.filter), width),
@@ -133,7 +133,7 @@ fn keys(view: &View, hidden: usize, width: usize) -> Line {
     let keys = ["q quit".to_owned()].into_iter().chain(more);
     let keys = keys.chain([format!("tab {other}"), sort, format!("/ {filter}"), format!("a {all}")]);
     // In a narrow terminal, leave out the last keys.
-    let fits = |line: String, key: String| {
+    let append_if_room = |line: String, key: String| {
         if line.is_empty() {
             key
         } else if width_of(&line) + 3 + width_of(&key) <= width {
@@ -142,5 +142,5 @@ fn keys(view: &View, hidden: usize, width: usize) -> Line {
             line
         }
     };
-    Line::new(fit(&keys.fold(String::new(), fits), width), Tone::Faint)
+    Line::new(fit(&keys.fold(String::new(), append_if_room), width), Tone::Faint)
 }

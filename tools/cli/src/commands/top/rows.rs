@@ -1,4 +1,4 @@
-//! The two tables: topics and nodes.
+//! Builds the two tables of `top`, for topics and for nodes: filtered, sorted and fitted to the width.
 
 use super::meter::Growth;
 use super::screen::Tone;
@@ -10,16 +10,15 @@ use crate::format::Side::{Left, Right};
 use crate::format::{bytes, fit, latency, natural_order, number, rate};
 use std::collections::HashMap;
 
-/// Columns are left out rather than cutting names to fewer characters than this.
+/// The minimum width of the name column. Other columns are dropped to keep it.
 const NAME_WIDTH: usize = 24;
 
-/// The columns that a narrow table does without, in this order.
+/// The columns that are dropped, in this order, if the terminal is too narrow.
 const DISPENSABLE: [&str; 15] = [
     "JITTER", "WAKE-UPS", "DATA", "SIZE", "PID", "MEMORY", "OTHER", "FROM", "CPU", "STAMP", "MISSES", "BUSY",
     "CALLBACK", "TO", "AGE",
 ];
 
-/// The lines of a table without its heading, each with its colour, and the heading.
 pub struct Rows {
     pub heading: String,
     pub lines: Vec<(String, Tone)>,
@@ -27,7 +26,6 @@ pub struct Rows {
     pub hidden: Vec<&'static str>,
 }
 
-/// The table that the user has chosen.
 pub fn rows(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>, width: usize) -> Rows {
     let (mut table, tones) = match view.table {
         Table::Topics => topics(traffic, view, width),
@@ -54,15 +52,15 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
     }
     let has_stamps = topics.iter().any(|(topic, _)| topic.stamp_age().is_some());
     let mut tones = Vec::new();
-    let longest = (width / 5).max(8);
+    let max_width = (width / 5).max(8);
     for (topic, is_service) in topics {
         let name = if is_service { format!("{} (srv)", topic.name) } else { topic.name.clone() };
         let data = topic.bytes_per_second();
         let row = vec![
             name,
             format!("{}/s", rate(topic.per_second())),
-            who(&topic.name, topic.senders.iter().map(|sender| &sender.node), longest),
-            readers(topic, longest),
+            name_nodes(&topic.name, topic.senders.iter().map(|sender| &sender.node), max_width),
+            readers(topic, max_width),
             topic.size().map_or_else(String::new, |size| bytes(size.into())),
             if data > 0.0 { format!("{}/s", bytes(data as u64)) } else { String::new() },
             topic.receivers.iter().filter_map(|receiver| receiver.age).max().map(latency).unwrap_or_default(),
@@ -86,7 +84,7 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
     (table, tones)
 }
 
-/// The time of the slowest callback. An upper bound counts only if there is no exact time.
+/// Formats the median time of the slowest callback. A time that is only an upper bound is used if no exact one exists.
 fn slowest(callbacks: impl Iterator<Item = Durations>) -> String {
     let slowest = callbacks.max_by_key(|callback| (callback.is_exact, callback.median));
     slowest.map(|callback| bounded(latency(callback.median), callback.is_exact)).unwrap_or_default()
@@ -105,12 +103,13 @@ fn is_shown(topic: &TopicTraffic, is_service: bool, view: &View) -> bool {
     let nodes =
         topic.senders.iter().map(|sender| &sender.node).chain(topic.receivers.iter().map(|reader| &reader.node));
     let names = std::iter::once(&topic.name).chain(nodes);
-    (view.all || !(is_quiet && (is_service || is_builtin(&topic.name)))) && view.wants(names.map(String::as_str))
+    let is_hidden_by_default = is_quiet && (is_service || is_builtin(&topic.name));
+    (view.all || !is_hidden_by_default) && view.matches_filter(names.map(String::as_str))
 }
 
 /// The name of the node if there is only one, or else the number of nodes. The namespace of the topic is left out of
 /// the name.
-fn who<'a>(topic: &str, nodes: impl Iterator<Item = &'a String>, longest: usize) -> String {
+fn name_nodes<'a>(topic: &str, nodes: impl Iterator<Item = &'a String>, max_width: usize) -> String {
     let mut nodes: Vec<&String> = nodes.collect();
     nodes.sort_unstable();
     nodes.dedup();
@@ -118,17 +117,18 @@ fn who<'a>(topic: &str, nodes: impl Iterator<Item = &'a String>, longest: usize)
     let relative = |name: &str| Some(name.strip_prefix(namespace)?.strip_prefix('/')?.to_owned());
     match &nodes[..] {
         [] => "nobody".to_owned(),
-        [one] => fit(&relative(one).filter(|_| !namespace.is_empty()).unwrap_or_else(|| one.to_string()), longest),
+        [one] if namespace.is_empty() => fit(one, max_width),
+        [one] => fit(&relative(one).unwrap_or_else(|| one.to_string()), max_width),
         many => format!("{} nodes", many.len()),
     }
 }
 
-fn readers(topic: &TopicTraffic, longest: usize) -> String {
-    let who = |longest| who(&topic.name, topic.receivers.iter().map(|reader| &reader.node), longest);
-    let Some(keyword) = topic.problems().next().map(|finding| finding.cause.label()) else { return who(longest) };
+fn readers(topic: &TopicTraffic, max_width: usize) -> String {
+    let label = |max_width| name_nodes(&topic.name, topic.receivers.iter().map(|reader| &reader.node), max_width);
+    let Some(keyword) = topic.problems().next().map(|finding| finding.cause.label()) else { return label(max_width) };
     match (topic.problems().filter(|finding| finding.cause.label() == keyword).count(), topic.receivers.len()) {
-        (1, 1) => format!("{}, {keyword}", who(longest.saturating_sub(6).max(8))),
-        (count, _) => format!("{}, {count} {keyword}", who(longest)),
+        (1, 1) => format!("{}, {keyword}", label(max_width.saturating_sub(6).max(8))),
+        (count, _) => format!("{}, {count} {keyword}", label(max_width)),
     }
 }
 
@@ -165,7 +165,7 @@ fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (cra
     for process in &traffic.contexts {
         // A process without nodes gets a row too, because it has memory.
         let nameless = process.nodes.is_empty().then(|| format!("(process {})", process.pid));
-        for name in process.nodes.iter().chain(&nameless).filter(|name| view.wants(std::iter::once(name.as_str()))) {
+        for name in process.nodes.iter().chain(&nameless).filter(|name| view.matches_filter([name.as_str()])) {
             let node = activity.get(&(process.id, name.clone()));
             all.push((name.clone(), process, node));
         }
@@ -203,7 +203,7 @@ fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (cra
         tones.push(if node.is_some_and(|node| node.has_problem) {
             Tone::Bad
         } else if growth.is_some() {
-            Tone::Watch
+            Tone::Warning
         } else if busy(node) > 0.0 {
             Tone::Plain
         } else {
@@ -225,7 +225,9 @@ fn activity(traffic: &Traffic) -> HashMap<(u64, String), NodeActivity> {
             node.takes += reader.taken_per_second;
             node.misses += reader.missed_per_second;
             node.age = node.age.max(reader.age);
-            node.callbacks.extend(reader.callback.filter(|_| reader.sent_per_second > 0.0));
+            if reader.sent_per_second > 0.0 {
+                node.callbacks.extend(reader.callback);
+            }
             node.has_problem |= reader.problem.is_some();
         }
     }

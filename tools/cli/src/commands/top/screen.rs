@@ -24,8 +24,8 @@ pub enum Tone {
     Heading,
     /// A problem: messages do not arrive.
     Bad,
-    /// A warning: something may become a problem.
-    Watch,
+    /// Something may become a problem.
+    Warning,
     /// A topic or node without traffic, or a hint.
     Faint,
 }
@@ -50,14 +50,13 @@ impl Line {
             Tone::Plain => return self.text.clone(),
             Tone::Heading => bold,
             Tone::Bad => colour(Color::Red) + &bold,
-            Tone::Watch => colour(Color::Yellow),
+            Tone::Warning => colour(Color::Yellow),
             Tone::Faint => SetAttribute(Attribute::Dim).to_string(),
         };
         format!("{begin}{}{}", self.text, SetAttribute(Attribute::Reset))
     }
 }
 
-/// Whether the terminal can move its cursor.
 pub fn can_move_cursor() -> bool {
     std::env::var_os("TERM").is_some_and(|name| !name.is_empty() && name != "dumb")
 }
@@ -65,7 +64,7 @@ pub fn can_move_cursor() -> bool {
 /// The terminal in raw mode with the alternate screen. Dropping this value restores the terminal.
 pub struct Screen;
 
-/// What has ended a wait for input.
+/// The result of a wait for input.
 pub enum Input {
     /// The wait has timed out.
     Nothing,
@@ -155,7 +154,7 @@ fn restore() {
     let _ = disable_raw_mode();
 }
 
-/// Starts a thread that restores the terminal and ends the program at a signal. The main thread cannot do that, because
+/// Starts a thread that restores the terminal and exits when a signal arrives. The main thread cannot do that, because
 /// it may be blocked on a terminal that is closed.
 fn end_on_signals() -> Result<()> {
     let mut signals = Signals::new([SIGHUP, SIGINT, SIGQUIT, SIGTERM])?;

@@ -119,9 +119,9 @@ impl View {
     }
 
     /// Whether a row with these names is shown.
-    pub fn wants<'a>(&self, mut names: impl Iterator<Item = &'a str>) -> bool {
+    pub fn matches_filter<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> bool {
         let wanted = self.filter.to_lowercase();
-        wanted.is_empty() || names.any(|name| name.to_lowercase().contains(&wanted))
+        wanted.is_empty() || names.into_iter().any(|name| name.to_lowercase().contains(&wanted))
     }
 }
 
@@ -143,9 +143,9 @@ mod tests {
         let mut view = View::default();
         assert_eq!(press(&mut view, "ns/Scan\n"), Next::Draw);
         assert_eq!((view.table, view.sort, view.is_typing), (Table::Nodes, Sort::Size, false));
-        assert!(view.wants(["/a", "/robot/scan"].into_iter()) && !view.wants(["/a"].into_iter()));
+        assert!(view.matches_filter(["/a", "/robot/scan"].into_iter()) && !view.matches_filter(["/a"].into_iter()));
         press(&mut view, "\x1b");
-        assert!(view.wants(["/a"].into_iter()));
+        assert!(view.matches_filter(["/a"].into_iter()));
     }
 
     #[test]

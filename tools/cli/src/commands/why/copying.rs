@@ -1,4 +1,5 @@
-//! Whether a publisher or subscription copies its messages, and why.
+//! Explains whether a publisher or subscription uses zero-copy for its large arrays, and if not, why. The evidence is
+//! the flag (`ArrayUse`) that each endpoint stores in the registry for its last message.
 
 use crate::diagnosis::cause::mismatch::obstacle;
 use crate::diagnosis::cause::topic::Topic;
@@ -15,26 +16,26 @@ pub enum Copying {
     /// The subscription's type has no sequence of numbers.
     NoArrays,
     /// The endpoint uses the ordinary ROS API, and not the zero-copy API.
-    NotAsked,
+    NotRequested,
     Short,
-    /// The publisher has no room for more messages that subscriptions hold.
-    Memory,
+    /// The publisher's share of memory is full, so it asks its subscriptions to copy instead of holding its messages.
+    OutOfMemory,
     /// The subscription asked for zero-copy, and the reason for the copy is not recorded.
-    Held,
-    /// The publisher lends arrays, but is given other messages to publish.
+    UnknownReason,
+    /// The publisher loans arrays, but publishes copies of them, as with rclcpp's intra-process communication.
     IntraProcess,
-    /// The other fields did not fit around the publisher's lent array.
+    /// The other fields did not fit around the publisher's loaned array.
     FieldsGrew,
 }
 
 impl Copying {
     /// `None` for a service or client, and before the endpoint's first message.
-    pub fn of(topic: &Topic<'_>, end: Endpoint<'_>) -> Option<Copying> {
-        let used = flags(end)?.array_use();
-        match end.detail.kind {
-            Kind::Publisher if end.sent().total > 0 => Some(Copying::of_publisher(used, is_short(end))),
-            Kind::Subscription if end.received().since_start.taken > 0 => {
-                let matched = || topic.senders.iter().copied().filter(|sender| obstacle(*sender, end).is_none());
+    pub fn of(topic: &Topic<'_>, endpoint: Endpoint<'_>) -> Option<Copying> {
+        let used = flags(endpoint)?.array_use();
+        match endpoint.detail.kind {
+            Kind::Publisher if endpoint.sent().total > 0 => Some(Copying::of_publisher(used, is_short(endpoint))),
+            Kind::Subscription if endpoint.received().since_start.taken > 0 => {
+                let matched = || topic.senders.iter().copied().filter(|sender| obstacle(*sender, endpoint).is_none());
                 let all_short = matched().next().is_some() && matched().all(is_short);
                 let lacks_memory = matched().filter_map(flags).any(HotQos::asks_for_copies);
                 Some(Copying::of_subscription(used, all_short, lacks_memory))
@@ -49,7 +50,7 @@ impl Copying {
             ArrayUse::FellBack => Copying::FieldsGrew,
             ArrayUse::Copied => Copying::IntraProcess,
             ArrayUse::None if is_short => Copying::Short,
-            ArrayUse::None => Copying::NotAsked,
+            ArrayUse::None => Copying::NotRequested,
         }
     }
 
@@ -58,9 +59,9 @@ impl Copying {
             ArrayUse::ZeroCopy => Copying::ZeroCopy,
             ArrayUse::None => Copying::NoArrays,
             _ if is_short => Copying::Short,
-            ArrayUse::Copied => Copying::NotAsked,
-            ArrayUse::FellBack if lacks_memory => Copying::Memory,
-            ArrayUse::FellBack => Copying::Held,
+            ArrayUse::Copied => Copying::NotRequested,
+            ArrayUse::FellBack if lacks_memory => Copying::OutOfMemory,
+            ArrayUse::FellBack => Copying::UnknownReason,
         }
     }
 
@@ -69,10 +70,10 @@ impl Copying {
         match self {
             Copying::ZeroCopy => "zero-copy",
             Copying::NoArrays => "no-arrays",
-            Copying::NotAsked => "not-asked",
+            Copying::NotRequested => "not-asked",
             Copying::Short => "short",
-            Copying::Memory => "memory",
-            Copying::Held => "held",
+            Copying::OutOfMemory => "memory",
+            Copying::UnknownReason => "held",
             Copying::IntraProcess => "intra-process",
             Copying::FieldsGrew => "fields-grew",
         }
@@ -85,16 +86,16 @@ impl Copying {
             (Copying::ZeroCopy, Kind::Publisher) => "It publishes zero-copy.",
             (Copying::ZeroCopy, _) => "It receives zero-copy.",
             (Copying::Short, _) => "It copies each message, because zero-copy begins at 4096 bytes.",
-            (Copying::NotAsked, Kind::Publisher) => "It copies each message once, into shared memory.",
-            (Copying::NotAsked, _) => {
+            (Copying::NotRequested, Kind::Publisher) => "It copies each message once, into shared memory.",
+            (Copying::NotRequested, _) => {
                 "It copies each message, because it is an ordinary subscription or its callback can change the \
                  message: see docs/guides/zero-copy.md."
             }
-            (Copying::Memory, _) => {
+            (Copying::OutOfMemory, _) => {
                 "It asks for zero-copy, but copies, because held messages or the history fill the publisher's share \
                  of /dev/shm: keep fewer messages, or enlarge /dev/shm."
             }
-            (Copying::Held, _) => {
+            (Copying::UnknownReason, _) => {
                 "It asks for zero-copy, but copied its last message. Its context may hold 56 messages already, or the \
                  message may have no aligned array of 4096 bytes: docs/reference/zero-copy-semantics.md has all causes."
             }
@@ -110,8 +111,8 @@ impl Copying {
     }
 }
 
-fn flags(end: Endpoint<'_>) -> Option<HotQos> {
-    Some(end.domain.observer().hot(end.detail.slot.index)?.qos())
+fn flags(endpoint: Endpoint<'_>) -> Option<HotQos> {
+    Some(endpoint.domain.observer().hot(endpoint.detail.slot.index)?.qos())
 }
 
 fn is_short(publisher: Endpoint<'_>) -> bool {

@@ -1,4 +1,5 @@
-//! Whether buffers on devices, such as images on a GPU, travel as descriptors or as copies, and why.
+//! Explains whether device buffers, such as images on a GPU, are passed by descriptor or copied, and why. Each endpoint
+//! records that in a note.
 
 use crate::diagnosis::cause::topic::Topic;
 use crate::diagnosis::observe::Endpoint;
@@ -13,21 +14,23 @@ pub struct DeviceBuffers {
     is_publisher: bool,
     /// Why the buffers were copied, if they were.
     copy: Option<String>,
-    /// Why a subscription has last lost such a message.
+    /// The reason for the subscription's most recent loss of such a message.
     loss: Option<String>,
 }
 
 impl DeviceBuffers {
-    /// `None` if the endpoint has not met a buffer on a device.
-    pub fn of(topic: &Topic<'_>, end: Endpoint<'_>) -> Option<DeviceBuffers> {
-        match end.detail.kind {
-            Kind::Publisher => Some(DeviceBuffers { is_publisher: true, copy: publisher_note(end)?.copy, loss: None }),
+    /// `None` if the endpoint has never sent or received a device buffer.
+    pub fn of(topic: &Topic<'_>, endpoint: Endpoint<'_>) -> Option<DeviceBuffers> {
+        match endpoint.detail.kind {
+            Kind::Publisher => {
+                Some(DeviceBuffers { is_publisher: true, copy: publisher_note(endpoint)?.copy, loss: None })
+            }
             Kind::Subscription => {
-                let has_lost = |_: &String| end.lost() > Some(0);
-                let loss = note(end).and_then(|note| decode::<SubscriptionNote>(&note)?.loss).filter(has_lost);
+                let last_loss = note(endpoint).and_then(|note| decode::<SubscriptionNote>(&note)?.loss);
+                let loss = if last_loss.is_some() && endpoint.lost() > Some(0) { last_loss } else { None };
                 let readers = topic.senders.iter().copied().filter_map(publisher_note).flat_map(|note| note.readers);
-                // Among several publishers, prefer one that sends copies.
-                let copy = readers.filter(|(reader, _)| *reader == end.detail.gid).map(|(_, copy)| copy).max();
+                // `Some` sorts after `None`, so `max` prefers a publisher that sends copies.
+                let copy = readers.filter(|(reader, _)| *reader == endpoint.detail.gid).map(|(_, copy)| copy).max();
                 (copy.is_some() || loss.is_some()).then(|| DeviceBuffers {
                     is_publisher: false,
                     copy: copy.flatten(),
@@ -58,8 +61,8 @@ impl DeviceBuffers {
     }
 }
 
-fn note(end: Endpoint<'_>) -> Option<Vec<u8>> {
-    read_endpoint_note(end.domain.observer().dir(), end.detail.gid)
+fn note(endpoint: Endpoint<'_>) -> Option<Vec<u8>> {
+    read_endpoint_note(endpoint.domain.observer().dir(), endpoint.detail.gid)
 }
 
 fn publisher_note(publisher: Endpoint<'_>) -> Option<PublisherNote> {

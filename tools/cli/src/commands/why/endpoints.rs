@@ -1,4 +1,5 @@
-//! Describes the endpoints on both sides of a topic or service, in sentences and as JSON.
+//! Describes the endpoints on both sides of a topic or service, in sentences and as JSON. A sender is a publisher or
+//! client, and a reader is a subscription or service.
 
 use super::copying::Copying;
 use super::devices::DeviceBuffers;
@@ -24,7 +25,7 @@ pub fn paragraphs(question: &Question<'_>) -> Vec<Vec<String>> {
     if more > 0 {
         all.push(vec![format!("{more} more endpoints: shoal why {} NODE", question.name)]);
     }
-    all.push(vec![surroundings(question, &topic)]);
+    all.push(vec![domain_sentence(question, &topic)]);
     all
 }
 
@@ -129,7 +130,7 @@ pub fn process_sentence(end: Endpoint<'_>) -> String {
 }
 
 /// A sentence that names the domain, other domains with nodes, and users whose nodes are not visible.
-fn surroundings(question: &Question<'_>, topic: &Topic<'_>) -> String {
+fn domain_sentence(question: &Question<'_>, topic: &Topic<'_>) -> String {
     let domain = topic.domain;
     let mut text = format!("All of this is in domain {} of {}", domain.name, owner_name(domain.owner));
     let others = distinct(question.host.domains.iter().filter(|d| !std::ptr::eq(*d, domain)).map(|d| d.name.clone()));

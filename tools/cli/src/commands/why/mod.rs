@@ -41,21 +41,24 @@ pub struct Options {
 }
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    let found = place.place()?;
-    let host = Host::measure(&found, WINDOW);
+    let location = place.place()?;
+    let host = Host::measure(&location, WINDOW);
     let question = Question::new(&host, place.domain(), &options.name, options.node.as_deref());
     let node = NodeReport::of(&question);
     let answer = match &node {
-        Some(node) => Answer::about(node.node, &node.name, &node.topics, &host, &found),
-        None => Answer::to(&question, &found),
+        Some(node) => Answer::about(node.node, &node.name, &node.topics, &host, &location),
+        None => Answer::to(&question, &location),
     };
-    let answer = answer.with_removed(removed::of_domain(&found, &host, place.domain()));
+    let answer = answer.with_removed(removed::of_domain(&location, &host, place.domain()));
     let answer = answer.with_notes(question.domain.map(replay::notes).unwrap_or_default());
     let answer = answer.with_notes(question.domain.and_then(|domain| replay::missing_clock(domain, |_| true)));
     let answer = answer.with_notes(question.domain.and_then(replay::stopped_clock));
-    let topic = question.topic().filter(|_| node.is_none());
+    let topic = if node.is_none() { question.topic() } else { None };
     let tree = topic.as_ref().and_then(|topic| Tree::of(topic.domain, topic.name));
-    let paths = topic.as_ref().filter(|_| tree.is_none()).map(|topic| paths(&host, &topic.senders)).unwrap_or_default();
+    let paths = match &topic {
+        Some(topic) if tree.is_none() => paths(&host, &topic.senders),
+        _ => Vec::new(),
+    };
     let mut out = std::io::stdout().lock();
     if options.json {
         let endpoints = match &node {
@@ -71,14 +74,14 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     } else {
         let width = width();
         let concerned = answer.first().map_or(&[][..], |first| &first.nodes);
-        let mut readers = topic.iter().flat_map(|topic| stages::blocks(topic, concerned, width));
-        let mut ways = paths.iter().map(|hops| path::lines(hops, width));
+        let mut reader_blocks = topic.iter().flat_map(|topic| stages::blocks(topic, concerned, width));
+        let mut path_blocks = paths.iter().map(|hops| path::lines(hops, width));
         let mut page = Page { answer: &answer, width, evidence: Vec::new(), details: Vec::new() };
         page.evidence.extend(tree.as_ref().map(|tree| tree::lines(tree, width)));
         page.evidence.extend(node.as_ref().map(|node| paragraph(&node.paragraph(), width)));
-        page.evidence.extend(readers.next());
-        page.evidence.extend(ways.next());
-        page.details.extend(readers.chain(ways));
+        page.evidence.extend(reader_blocks.next());
+        page.evidence.extend(path_blocks.next());
+        page.details.extend(reader_blocks.chain(path_blocks));
         if node.is_none() {
             page.details.extend(endpoints::paragraphs(&question).iter().map(|sentences| paragraph(sentences, width)));
         }

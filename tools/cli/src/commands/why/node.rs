@@ -52,7 +52,7 @@ fn sentence<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> Option<String> {
     let mut whole = Topic::new(topic.host, topic.domain, topic.name, topic.kind);
     whole.senders.retain(|sender| is_match(sender.detail, end.detail));
     whole.readers.retain(|reader| is_match(end.detail, reader.detail));
-    // The service that takes the goals represents its action.
+    // An action is listed once, for its `send_goal` service. Its other parts are skipped.
     let name = match action_names::split(topic.name) {
         Some((action, SEND_GOAL)) => format!("the action {action}"),
         Some(_) => return None,

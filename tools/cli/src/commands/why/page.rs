@@ -48,7 +48,7 @@ impl Page<'_> {
                 also.extend(fix(finding, self.width));
                 has_fix = !finding.advice.is_empty();
             }
-            // The first block of stages needs a third of the screen.
+            // Keep a third of the screen for the first block of evidence.
             if lines.len() + also.len() > MAX_LINES * 2 / 3 {
                 break;
             }
@@ -56,7 +56,7 @@ impl Page<'_> {
         }
         for (index, block) in self.evidence.iter().enumerate() {
             let room = (MAX_LINES - 2).saturating_sub(lines.len());
-            if block.len() <= room || index == 0 && room > 0 {
+            if block.len() <= room || (index == 0 && room > 0) {
                 lines.push(String::new());
                 lines.extend(block.iter().take(room).cloned());
             }

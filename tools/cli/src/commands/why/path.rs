@@ -1,4 +1,5 @@
-//! The time that a topic's data spend at each node upstream, as lines and as JSON.
+//! Formats the latency of each hop upstream of a topic, as lines and as JSON. A hop is a node that turns an input
+//! message into an output message.
 
 use crate::diagnosis::latency::Hop;
 use crate::format::Side::{Left, Right};

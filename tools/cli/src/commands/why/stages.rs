@@ -1,4 +1,5 @@
-//! The stages of each reader of a topic and of each client of a service, as lines and as JSON.
+//! Formats how far messages get, stage by stage, as lines and as JSON. For each subscription of a topic, the stages are
+//! published, matched, taken and handled. For each client of a service, they are sent, taken, answered and received.
 
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::observe::Endpoint;
@@ -10,7 +11,7 @@ use crate::format::{count, distinct, latency, list, number, rate, span, wrapped}
 use serde_json::{json, Value};
 use shoal_registry::Kind;
 
-/// How many endpoints of each side are described.
+/// The maximum number of endpoints that are described on each side of a topic.
 pub const MAX_ENDPOINTS: usize = 8;
 
 /// A block of lines for each reader of a topic, or for each client of a service. The `concerned` nodes come first, and
@@ -98,7 +99,7 @@ fn handled(reader: Endpoint<'_>) -> String {
     text
 }
 
-/// `20 ms, at most 31 ms`
+/// For example, `20 ms, at most 31 ms`.
 pub fn callback_time(time: Durations) -> String {
     let (median, longest) = (latency(time.median), latency(time.longest));
     if !time.is_exact {
@@ -110,7 +111,7 @@ pub fn callback_time(time: Durations) -> String {
     }
 }
 
-/// `Its thread 4711 is 40 % busy, 5 % with timers and other work that takes no message`
+/// For example, `Its thread 4711 is 40 % busy, 5 % with timers and other work that takes no message`.
 pub fn thread_load(subject: &str, load: &Load) -> String {
     let id = load.thread.map(|id| format!(" {id}")).unwrap_or_default();
     if load.waits_for_cpu {
@@ -121,7 +122,7 @@ pub fn thread_load(subject: &str, load: &Load) -> String {
     format!("{subject}{id} is {bound}{busy} % busy, {other} % with timers and other work that takes no message")
 }
 
-/// The stages that end at a subscription, service or client.
+/// The counts of each stage for a subscription, service or client.
 pub fn json<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> Value {
     if end.detail.kind == Kind::Client {
         let services = topic.readers_of(end);

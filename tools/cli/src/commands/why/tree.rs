@@ -12,7 +12,7 @@ pub fn lines(tree: &Tree<'_>, width: usize) -> Vec<String> {
     let roots = tree.roots();
     let mut lines = Vec::new();
     let mut shown = BTreeSet::new();
-    // The frames of a cycle have no root.
+    // Start at the roots. Then try every parent frame, to reach the frames in a cycle, which have no root.
     for root in roots.iter().chain(tree.edges.iter().map(|edge| &edge.parent)) {
         if !shown.insert(root.as_str()) {
             continue;
@@ -26,12 +26,12 @@ pub fn lines(tree: &Tree<'_>, width: usize) -> Vec<String> {
         let children = |frame: &'_ str, depth| {
             Vec::from_iter(tree.edges.iter().rev().filter(|edge| edge.parent == frame).map(|edge| (edge, depth)))
         };
-        let mut next = children(root, 1);
-        while let Some((edge, depth)) = next.pop() {
-            // A second line would look like another frame.
+        let mut stack = children(root, 1);
+        while let Some((edge, depth)) = stack.pop() {
+            // Not wrapped, because a continuation line would look like another frame.
             lines.push("  ".repeat(MAX_INDENT.min(depth)) + &plain(&describe(tree, edge)));
             if shown.insert(&edge.child) {
-                next.extend(children(&edge.child, depth + 1));
+                stack.extend(children(&edge.child, depth + 1));
             }
         }
     }
@@ -56,9 +56,9 @@ fn describe(tree: &Tree<'_>, edge: &Edge<'_>) -> String {
         None => text += "static",
         Some(stamp) => {
             text += &format!("{}/s, sent {} ago", rate(edge.per_second), span(edge.silence));
-            let way = if stamp.age < 0 { "ahead" } else { "old" };
-            let age = stamp.known_age().filter(|_| edge.bad_stamp().is_none());
-            text.extend(age.map(|age| format!(", stamp {} {way}", span(age.unsigned_abs()))));
+            let direction = if stamp.age < 0 { "ahead" } else { "old" };
+            let age = if edge.bad_stamp().is_none() { stamp.known_age() } else { None };
+            text.extend(age.map(|age| format!(", stamp {} {direction}", span(age.unsigned_abs()))));
         }
     }
     for mark in marks(tree, edge) {

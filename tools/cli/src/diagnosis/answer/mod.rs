@@ -1,6 +1,8 @@
 //! The verdict on one topic, service, action or node: whether its messages arrive, the reason, and the fix.
 //!
-//! A [`Question`] resolves the name that the user has given. Start at [`Answer::to`].
+//! A [`Question`] resolves the name that the user has given. Start at [`Answer::to`], which collects findings. Each
+//! finding implies a verdict (`Finding::means`), and the worst one decides. "Yes" also needs evidence, that is,
+//! messages that were seen to arrive. The `with_*` methods then add context.
 
 mod question;
 mod remarks;
@@ -41,10 +43,11 @@ impl Answer {
         let other_parts = action::findings(&topic, question.node.as_deref());
         let is_broken = !findings.is_empty() || other_parts.iter().any(|part| action::breaks(&topic, part));
         let has_evidence = has_evidence(&topic) && !is_broken;
-        // A quota may have cost only older messages, also if the publisher is silent now.
+        // A quota may have dropped only older messages. If any were taken, the verdict is "Partly", even if the
+        // publisher is silent now.
         let has_taken = topic.readers.iter().any(|reader| reader.received().since_start.taken > 0);
-        let of_quota = if has_taken { Verdict::Partly } else { Verdict::No };
-        findings.extend(quotas(topic.domain, topic.name).into_iter().map(|finding| finding.means(of_quota)));
+        let quota_verdict = if has_taken { Verdict::Partly } else { Verdict::No };
+        findings.extend(quotas(topic.domain, topic.name).into_iter().map(|finding| finding.means(quota_verdict)));
         findings.extend(topic_findings(&topic, true));
         findings.extend(other_parts);
         findings.extend(reported_problems(&topic));
@@ -53,14 +56,14 @@ impl Answer {
         }
         if has_evidence {
             for remark in remarks::of(&topic) {
-                add(&mut findings, remark);
+                add_unique(&mut findings, remark);
             }
         }
         if findings.is_empty() {
             findings.extend(from_remote(&topic));
         }
         let answer = if findings.is_empty() {
-            Answer { verdict: Verdict::Yes, text: all_is_well(&topic), findings }
+            Answer { verdict: Verdict::Yes, text: success_text(&topic), findings }
         } else {
             Answer::of(findings, has_evidence)
         };
@@ -70,41 +73,45 @@ impl Answer {
     /// The answer for a node: whether something is wrong on one of `topics`, which are narrowed to that node.
     pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>], host: &Host, place: &Place) -> Answer {
         let domain = node.domain;
-        let is_it = |other: &str| other == name;
+        let is_node = |other: &str| other == name;
         let mut findings: Vec<Finding> = full(&place.root, host).into_iter().collect();
         findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         let mut own = joined(topics.iter().flat_map(|topic| topic_findings(topic, false)).collect());
-        // The node's callbacks may hold up the other nodes of its process.
-        let is_neighbours = |topic: &Topic<'_>| {
+        // The node's callbacks may block other nodes in its process, so check the topics of those neighbours too.
+        let is_read_by_neighbour = |topic: &Topic<'_>| {
             topic.readers.iter().any(|end| end.detail.ctx_id == node.detail.ctx_id && end.node() != name)
-                && !topics.iter().any(|own| own.name == topic.name && own.readers.iter().all(|end| is_it(&end.node())))
+                && !topics
+                    .iter()
+                    .any(|own| own.name == topic.name && own.readers.iter().all(|end| is_node(&end.node())))
         };
         let is_blamed = |it: &Finding| matches!(it.cause, Cause::SlowReader | Cause::Late | Cause::Stuck);
-        let of_neighbours = domain_findings(host, domain, is_neighbours).into_iter();
-        own.extend(of_neighbours.filter(|finding| is_blamed(finding) && finding.nodes.iter().any(|it| is_it(it))));
-        own.extend(node_state::inactive(domain, is_it).map(|inactive| inactive.means(Verdict::CannotTell)));
-        own.extend(ended::restarts(domain, is_it));
-        own.extend(duplicates::duplicate_names(domain, is_it));
+        let of_neighbours = domain_findings(host, domain, is_read_by_neighbour).into_iter();
+        own.extend(of_neighbours.filter(|finding| is_blamed(finding) && finding.nodes.iter().any(|it| is_node(it))));
+        own.extend(node_state::inactive(domain, is_node).map(|inactive| inactive.means(Verdict::CannotTell)));
+        own.extend(ended::restarts(domain, is_node));
+        own.extend(duplicates::duplicate_names(domain, is_node));
         let outputs = || {
             topics
                 .iter()
                 .filter(|topic| topic.kind == TopicKind::Topic && !topic.is_background())
-                .filter(|topic| topic.senders.iter().any(|end| is_it(&end.node())))
+                .filter(|topic| topic.senders.iter().any(|end| is_node(&end.node())))
         };
         let is_silent =
             outputs().next().is_some() && outputs().all(|topic| topic.senders.iter().all(|end| end.sent().total == 0));
-        let unpublished = outputs().filter(|_| is_silent).flat_map(|topic| topic_findings(topic, true));
-        own.extend(joined(unpublished.filter(|finding| finding.cause == Cause::Silent).collect()));
-        // A node that works need not use all its inputs.
+        if is_silent {
+            let unpublished = outputs().flat_map(|topic| topic_findings(topic, true));
+            own.extend(joined(unpublished.filter(|finding| finding.cause == Cause::Silent).collect()));
+        }
+        // Idle inputs are normal, so minor findings on inputs count only if the node is silent or not working.
         let inputs = upstream::of_inputs(host, domain, name).into_iter();
         own.extend(joined(inputs.filter(|it| it.level == Level::Wrong || is_silent || !is_working).collect()));
         own.extend(joined(outputs().filter(|topic| has_evidence(topic)).flat_map(remarks::of).collect()));
         for finding in own {
-            // A node need not use all its inputs and outputs, so only a fault decides.
+            // A healthy node may have unused inputs and outputs, so only a definite fault can lead to "No".
             let verdict = if finding.level == Level::Wrong { Verdict::No } else { Verdict::CannotTell };
             let verdict = verdict.min(finding.verdict);
-            add(&mut findings, finding.means(verdict));
+            add_unique(&mut findings, finding.means(verdict));
         }
         if !is_working && findings.iter().all(|finding| finding.verdict < Verdict::CannotTell) {
             let what = format!("the node {name} runs, but no message or call of it was seen to arrive");
@@ -129,7 +136,10 @@ impl Answer {
 
     /// The finding that decides the verdict.
     pub fn first(&self) -> Option<&Finding> {
-        self.findings.first().filter(|_| self.verdict != Verdict::Yes)
+        if self.verdict == Verdict::Yes {
+            return None;
+        }
+        self.findings.first()
     }
 
     /// The fix for the finding that decides the verdict, or an empty string.
@@ -159,9 +169,9 @@ impl Answer {
         self.with_notes(causes)
     }
 
-    /// If something is missing without an explanation, adds what is known of nodes that could provide it. These come
-    /// first: a bridge blocks the name, or nodes have another `/dev/shm` or are systemd services. Other answers only get
-    /// the notes on bridges.
+    /// If a finding says that an endpoint is missing, adds where it could be. The likeliest reasons are inserted before
+    /// that finding: a bridge blocks the name, or nodes have another `/dev/shm` or are systemd services. The rest is
+    /// appended. Answers without a missing endpoint get only the notes on bridges.
     fn with_possible_reasons(mut self, question: &Question<'_>, place: &Place) -> Answer {
         let (host, domain_id) = (question.host, question.domain_id);
         if self.findings.first().is_some_and(|finding| matches!(finding.cause, Cause::Ended | Cause::OnlyViewed)) {
@@ -186,9 +196,9 @@ impl Answer {
             self.text = self.findings[0].what.clone();
         }
         // Most users without a bridge have no other computer, so that fact comes last.
-        let is_plain = |finding: &Finding| finding.level == Level::Ok && finding.cause == Cause::NoBridge;
+        let is_no_bridge_info = |finding: &Finding| finding.level == Level::Ok && finding.cause == Cause::NoBridge;
         let (no_bridge, network): (Vec<_>, Vec<_>) =
-            network::other_computers(host, domain_id).into_iter().partition(is_plain);
+            network::other_computers(host, domain_id).into_iter().partition(is_no_bridge_info);
         self.findings.extend(network);
         self.findings.extend(isolation::hidden_users(host, domain_id));
         self.findings.extend(isolation::other_middleware(host, domain_id));
@@ -204,7 +214,7 @@ impl Answer {
         self
     }
 
-    /// Adds the findings on removed files. They explain a missing node better than any guess does. They also qualify a
+    /// Adds the findings about removed domain files. They replace all guesses about a missing node. They also weaken a
     /// "Yes", because nodes that this process cannot see may use the name too.
     pub fn with_removed(mut self, removed: Vec<Finding>) -> Answer {
         let (mut serious, notes): (Vec<_>, Vec<_>) = removed.into_iter().partition(|it| it.level == Level::Wrong);
@@ -221,7 +231,7 @@ impl Answer {
     /// Adds the findings that the answer does not have yet.
     pub fn with_notes(mut self, notes: impl IntoIterator<Item = Finding>) -> Answer {
         for note in notes {
-            add(&mut self.findings, note);
+            add_unique(&mut self.findings, note);
         }
         self
     }
@@ -238,13 +248,13 @@ impl Answer {
 }
 
 /// Adds a finding, unless the list has one with the same cause and name.
-fn add(findings: &mut Vec<Finding>, new: Finding) {
+fn add_unique(findings: &mut Vec<Finding>, new: Finding) {
     if !findings.iter().any(|known| known.cause == new.cause && (new.name.is_none() || known.name == new.name)) {
         findings.push(new);
     }
 }
 
-/// The finding for a topic or service on which nothing was seen to arrive, and nothing to fail.
+/// The finding for a topic or service on which neither a delivery nor a failure was observed.
 fn unused(topic: &Topic<'_>) -> Finding {
     let nodes = distinct(topic.readers.iter().map(|end| end.started_node()));
     let what = match topic.kind {
@@ -262,11 +272,11 @@ fn unused(topic: &Topic<'_>) -> Finding {
 /// The finding for messages that arrive from a publisher whose counts are not known here.
 fn from_remote(topic: &Topic<'_>) -> Option<Finding> {
     let remote = topic.senders.iter().find(|sender| topic.kind == TopicKind::Topic && sender.is_remote())?.node();
-    let what = format!("{}. {remote} is remote, and a bridge cannot count every loss", all_is_well(topic));
+    let what = format!("{}. {remote} is remote, and a bridge cannot count every loss", success_text(topic));
     Some(remark(what).cause(Cause::Unconfirmed).on(topic.name).of([remote]))
 }
 
-fn all_is_well(topic: &Topic<'_>) -> String {
+fn success_text(topic: &Topic<'_>) -> String {
     let mut nodes = topic.readers_in(Role::Node);
     nodes.retain(|reader| topic.senders_for(*reader).next().is_some());
     let used: Vec<_> = topic.senders.iter().copied().filter(|sender| sender.sent().total > 0).collect();
@@ -299,10 +309,14 @@ fn all_is_well(topic: &Topic<'_>) -> String {
     let delay = slowest
         .filter(|hop| hop.total() >= LATE)
         .map(|hop| format!(". On their way, the data spend {} at {}", latency(hop.total()), hop.input.node()));
-    format!("{to} {verb} what {from} {} on {name}: {amount}{when}{}", publish(senders.len()), delay.unwrap_or_default())
+    format!(
+        "{to} {verb} what {from} {} on {name}: {amount}{when}{}",
+        verb_for(senders.len()),
+        delay.unwrap_or_default()
+    )
 }
 
-fn publish(nodes: usize) -> &'static str {
+fn verb_for(nodes: usize) -> &'static str {
     if nodes == 1 {
         "publishes"
     } else {

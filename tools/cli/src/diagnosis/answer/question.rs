@@ -41,10 +41,11 @@ pub struct Question<'a> {
 impl<'a> Question<'a> {
     pub fn new(host: &'a Host, domain_id: &'a str, name: &str, node: Option<&str>) -> Question<'a> {
         let domain =
-            host.own(domain_id).filter(|domain| domain.is_in_use()).or_else(|| of_others(host, domain_id, name));
+            host.own(domain_id).filter(|domain| domain.is_in_use()).or_else(|| foreign_domain(host, domain_id, name));
         let domain = domain.or_else(|| host.own(domain_id));
-        let node = node.map(|node| domain.and_then(|domain| node_named(domain, node)).unwrap_or_else(|| rooted(node)));
-        let name = domain.map_or_else(|| rooted(name), |domain| used_name(domain, name));
+        let node =
+            node.map(|node| domain.and_then(|domain| node_named(domain, node)).unwrap_or_else(|| absolute(node)));
+        let name = domain.map_or_else(|| absolute(name), |domain| used_name(domain, name));
         let subject = if node.is_some() { Subject::Topic } else { Subject::Any };
         Question { host, domain_id, domain, name, subject, node }
     }
@@ -60,7 +61,10 @@ impl<'a> Question<'a> {
 
     /// The full name of the node that has the name in question, if no topic or service has that name.
     pub fn named_node(&self) -> Option<String> {
-        node_named(self.domain?, &self.name).filter(|_| self.node.is_none() && self.whole_topic().is_none())
+        if self.node.is_some() || self.whole_topic().is_some() {
+            return None;
+        }
+        node_named(self.domain?, &self.name)
     }
 
     /// The topic or service in question, with all its endpoints.
@@ -72,27 +76,26 @@ impl<'a> Question<'a> {
         of(TopicKind::Topic).or_else(|| of(TopicKind::Service))
     }
 
-    /// Whether the node exists.
     pub fn is_node_there(&self, node: &str) -> bool {
         self.domain.is_some_and(|domain| domain.snapshot.nodes().any(|known| full_name(known) == node))
     }
 }
 
 /// A domain with this ID that belongs to another user. The user root usually asks about the nodes of the robot's user.
-fn of_others<'a>(host: &'a Host, domain_id: &str, name: &str) -> Option<&'a Domain> {
-    let is_there = |domain: &&Domain| domain.name == domain_id && domain.is_in_use();
-    let there: Vec<&Domain> = host.domains.iter().filter(is_there).collect();
-    there.iter().find(|domain| is_used(domain, &used_name(domain, name))).or(there.first()).copied()
+fn foreign_domain<'a>(host: &'a Host, domain_id: &str, name: &str) -> Option<&'a Domain> {
+    let is_candidate = |domain: &&Domain| domain.name == domain_id && domain.is_in_use();
+    let candidates: Vec<&Domain> = host.domains.iter().filter(is_candidate).collect();
+    candidates.iter().find(|domain| is_used(domain, &used_name(domain, name))).or(candidates.first()).copied()
 }
 
-fn rooted(name: &str) -> String {
+fn absolute(name: &str) -> String {
     format!("/{}", name.trim_start_matches('/'))
 }
 
-/// The name as endpoints have it. Users may leave out the leading slash, name an action instead of its goal
-/// service, and ask for `tf` where there is only `tf_static`.
+/// Resolves the user's spelling to the name that endpoints use. Users may omit the leading slash, name an action
+/// instead of its goal service, or ask for `tf` where only `tf_static` exists.
 fn used_name(domain: &Domain, name: &str) -> String {
-    let name = rooted(name);
+    let name = absolute(name);
     let is_tf = name.ends_with("/tf");
     let other = if is_tf { format!("{name}_static") } else { action_names::join(&name, SEND_GOAL) };
     if !is_used(domain, &name) && is_used(domain, &other) {
@@ -108,10 +111,10 @@ fn is_used(domain: &Domain, name: &str) -> bool {
 
 /// The full name of the node that the user means. The namespace may be left out if only one node has the name.
 fn node_named(domain: &Domain, name: &str) -> Option<String> {
-    let name = rooted(name);
+    let name = absolute(name);
     let nodes: Vec<String> = domain.snapshot.nodes().map(full_name).collect();
-    let mut short = nodes.iter().filter(|node| node.ends_with(&name));
-    match (nodes.contains(&name), short.next(), short.next()) {
+    let mut by_suffix = nodes.iter().filter(|node| node.ends_with(&name));
+    match (nodes.contains(&name), by_suffix.next(), by_suffix.next()) {
         (true, ..) => Some(name),
         (false, Some(only), None) => Some(only.clone()),
         _ => None,

@@ -11,8 +11,8 @@ use crate::diagnosis::stages::{LAG, LATE, STALE};
 use crate::format::{distinct, latency, list, span};
 use shoal_registry::Kind;
 
-/// For this many ns after its beginning, a stall of a thread is reported.
-const RECENT: u64 = 60_000_000_000;
+/// A stall of a thread is reported for this many ns after it began.
+const RECENT_NS: u64 = 60_000_000_000;
 
 /// The findings for a topic or service whose messages were seen to arrive.
 pub fn of(topic: &Topic<'_>) -> Vec<Finding> {
@@ -46,14 +46,14 @@ fn slow_service(service: Endpoint<'_>) -> Option<Finding> {
     about(service, Cause::Late, remark(what))
 }
 
-/// Whether a publisher with this period in ns would have about the rate that was counted.
+/// Whether the publisher's measured rate is within 50 % of one message per `period` ns.
 fn fits_rate(sender: Endpoint<'_>, period: u64) -> bool {
-    let share = sender.sent().per_second * period as f64 / 1e9;
-    (0.5..1.5).contains(&share)
+    let ratio = sender.sent().per_second * period as f64 / 1e9;
+    (0.5..1.5).contains(&ratio)
 }
 
-/// A note if the timers of a publisher's thread are always due. Where that may also be a loop that sleeps, the CPU time
-/// has to show it.
+/// A note if a publisher's thread never waits between two publications, because its timers are always due. If the
+/// timing is not exact, a loop that sleeps looks the same, so high CPU usage has to confirm it.
 fn overrun(sender: Endpoint<'_>) -> Option<Finding> {
     let is_computing = sender.cpu_percent().is_some_and(|percent| percent > 90.0);
     let round = sender.timing()?.round_without_wait(sender.timeline_id()).filter(|it| it.is_exact || is_computing)?;
@@ -79,9 +79,12 @@ fn overrun(sender: Endpoint<'_>) -> Option<Finding> {
     about(sender, Cause::Late, finding)
 }
 
-/// A finding if other work of a publisher's thread makes its stream pause, or has lately done so.
+/// A finding if other work on a publisher's thread interrupts its periodic messages, now or recently.
 fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
-    let timing = sender.timing().filter(|_| !sender.has_bursts())?;
+    let timing = sender.timing()?;
+    if sender.has_bursts() {
+        return None;
+    }
     let usual = timing.usual_gap(sender.timeline_id())?;
     let is_long = |length: u64| length >= LATE.max(2 * usual);
     let mut stream = format!("{} publishes {}", sender.node(), sender.detail.name);
@@ -92,8 +95,8 @@ fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
         return about(sender, Cause::Late, remark(format!("{stream}, but pauses now{}", blame(sender, work).what)));
     }
     let stall = timing.stall(sender.timeline_id()).filter(|stall| is_long(stall.length))?;
-    let ago = Some(sender.domain.now().saturating_sub(stall.begin)).filter(|ago| *ago < RECENT)?;
-    // A node may take long to start, before its stream begins.
+    let ago = Some(sender.domain.now().saturating_sub(stall.begin)).filter(|ago| *ago < RECENT_NS)?;
+    // Ignore a stall during start-up: the message count must show that the publisher was running before the stall.
     if sender.sent().total.saturating_mul(usual) < ago.saturating_sub(stall.length) + 3 * usual {
         return None;
     }
@@ -107,7 +110,7 @@ fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
     about(sender, Cause::Late, remark(what))
 }
 
-/// The findings for a node on a path that skips its input, or lets it wait.
+/// The findings for an upstream node that skips input messages, or takes them late.
 fn slow_input(topic: &Topic<'_>, hop: &Hop<'_>) -> Vec<Finding> {
     let input = Topic::of(topic.host, hop.input);
     let findings = input.reader_findings(&input.pairing(hop.input), false).into_iter();
@@ -126,19 +129,22 @@ fn slow_node(hops: &[Hop<'_>]) -> Option<Finding> {
 }
 
 fn old_stamps(sender: Endpoint<'_>) -> Option<Finding> {
-    let age = Stamp::of(sender).filter(|_| sender.sent().per_second > 0.0)?.known_age()?;
+    let age = Stamp::of(sender)?.known_age()?;
+    if sender.sent().per_second <= 0.0 {
+        return None;
+    }
     let age = u64::try_from(age).ok().filter(|age| (LAG..=MAX_CLOCK_OFFSET).contains(age))?;
     let (node, name) = (sender.node(), &sender.detail.name);
     let what = format!("the data of {name} are {} old when {node} publishes them (header.stamp)", latency(age));
     about(sender, Cause::Stamp, remark(what))
 }
 
-/// A finding if a subscription has got only the history of its publisher, and that history has lacked messages.
+/// A finding if a late joiner has received only latched messages, and the history depth was too small to keep all.
 fn shortened_history(topic: &Topic<'_>, reader: Endpoint<'_>) -> Option<Finding> {
     let [sender] = topic.senders[..] else { return None };
     let received = reader.received();
     let (taken, sent) = (u64::from(received.since_start.taken), sender.sent().total);
-    // A lifespan or a content filter leaves fewer messages than the depths allow.
+    // Blame the depth only if exactly that many arrived. With fewer, the cause is a lifespan or a content filter.
     let is_cut_by_depth = taken < sent && taken == u64::from(sender.detail.qos.depth.min(reader.detail.qos.depth));
     if !is_cut_by_depth || received.has_backlog || received.stats.newest_taken >= received.stats.since {
         return None;
@@ -155,15 +161,18 @@ fn shortened_history(topic: &Topic<'_>, reader: Endpoint<'_>) -> Option<Finding>
     about(sender, Cause::TooEarly, remark(what))
 }
 
-/// tf and diagnostics are made for many publishers. So is a topic that its publishers subscribe to, such as `/bond`.
+/// A remark if several nodes publish regularly on one topic. That is normal for tf, for diagnostics, and for a topic
+/// that its publishers also subscribe to, such as `/bond`.
 fn several_streams(topic: &Topic<'_>) -> Option<Finding> {
     let is_stream = |end: &&Endpoint<'_>| {
         let is_shared = end.detail.type_name == TF_TYPE || end.detail.type_name.starts_with("diagnostic_msgs/");
         let listens = topic.domain.endpoints(Kind::Subscription, topic.name).any(|reader| reader.node() == end.node());
         end.sent().per_second > 1.0 && !is_shared && !listens
     };
-    let nodes =
-        Some(distinct(topic.senders.iter().filter(is_stream).map(|end| end.node()))).filter(|it| it.len() > 1)?;
+    let nodes = distinct(topic.senders.iter().filter(is_stream).map(|end| end.node()));
+    if nodes.len() < 2 {
+        return None;
+    }
     let what = format!("{} publish on {} at the same time, so their messages alternate", list(&nodes), topic.name);
     Some(remark(what).cause(Cause::Rivals).on(topic.name).of(nodes))
 }

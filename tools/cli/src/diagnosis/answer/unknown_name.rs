@@ -12,7 +12,7 @@ use crate::diagnosis::observe::{full_name, Domain, Endpoint};
 use crate::format::owner_name;
 use shoal_registry::{Detail, Kind};
 
-/// Why no endpoint was found, and what the user may have meant.
+/// Returns the first explanation that applies. Facts are tried before guesses about what the user meant.
 pub fn finding(question: &Question<'_>) -> Finding {
     let mut found = unreadable_domain(question);
     if question.subject != Subject::Node {
@@ -45,11 +45,11 @@ fn wrong_node(question: &Question<'_>) -> Option<Finding> {
         };
         return Some(wrong(format!("there is no node {node} in domain {}", domain.name), advice).cause(Cause::NoNode));
     }
-    let own = domain.snapshot.live.iter().filter(|d| topic.kind.kinds().contains(&d.kind));
-    let own = own.filter(|d| Endpoint { domain, detail: d }.node() == *node).map(|d| d.name.as_str());
+    let used_names = domain.snapshot.live.iter().filter(|d| topic.kind.kinds().contains(&d.kind));
+    let used_names = used_names.filter(|d| Endpoint { domain, detail: d }.node() == *node).map(|d| d.name.as_str());
     let what = format!("{node} does not use {name}");
     let advice = format!("see what it uses: shoal why {node}");
-    Some(match closest(name, own) {
+    Some(match closest(name, used_names) {
         Some((other, _)) => wrong(format!("{what}, but {other}"), advice).cause(Cause::Name),
         None => wrong(what, advice).cause(Cause::NotUsed),
     })
@@ -76,18 +76,18 @@ fn ended(question: &Question<'_>) -> Option<Finding> {
 
 /// A finding if a node with this name has ended. The namespace may be left out.
 fn ended_node(question: &Question<'_>, name: &str) -> Option<Finding> {
-    let is_it = |detail: &Detail| detail.kind == Kind::Node && full_name(detail).ends_with(name);
-    Some(Ended::all(question.host, question.domain?, is_it).first()?.finding("the node "))
+    let is_named = |detail: &Detail| detail.kind == Kind::Node && full_name(detail).ends_with(name);
+    Some(Ended::all(question.host, question.domain?, is_named).first()?.finding("the node "))
 }
 
 /// A finding if a node with this name runs in another domain of this user.
 fn node_elsewhere(question: &Question<'_>, name: &str) -> Option<Finding> {
     let mut others = question.host.domains.iter().filter(|domain| domain.is_ours && domain.name != question.domain_id);
-    let there =
+    let found_in =
         others.find(|domain| !domain.is_private() && domain.snapshot.nodes().any(|it| full_name(it) == name))?;
     let what =
-        format!("the node {name} runs in domain {}, and this shell uses domain {}", there.name, question.domain_id);
-    let advice = format!("give both the same ROS_DOMAIN_ID, or ask there: shoal -d {} why {name}", there.name);
+        format!("the node {name} runs in domain {}, and this shell uses domain {}", found_in.name, question.domain_id);
+    let advice = format!("give both the same ROS_DOMAIN_ID, or ask there: shoal -d {} why {name}", found_in.name);
     Some(wrong(what, advice).cause(Cause::Domain))
 }
 
@@ -99,22 +99,22 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
             .iter()
             .any(|kind| Topic::new(question.host, domain, name, *kind).filled().is_some())
     };
-    let there = question.host.domains.iter().find(is_used)?;
-    let (here, other) = (question.domain_id, there.number());
-    let what = if there.is_ours {
-        format!("nobody uses {name} in domain {here}, which this shell uses, but in domain {}", there.name)
+    let found_in = question.host.domains.iter().find(is_used)?;
+    let (here, other) = (question.domain_id, found_in.number());
+    let what = if found_in.is_ours {
+        format!("nobody uses {name} in domain {here}, which this shell uses, but in domain {}", found_in.name)
     } else {
-        format!("nobody of this user uses {name}, but {} does, in domain {other}", owner_name(there.owner))
+        format!("nobody of this user uses {name}, but {} does, in domain {other}", owner_name(found_in.owner))
     };
-    let advice = if there.is_ours {
+    let advice = if found_in.is_ours {
         format!(
             "export ROS_DOMAIN_ID={other} for the nodes that you start, or ask there: shoal -d {} why {name}",
-            there.name
+            found_in.name
         )
     } else {
         HOW_TO_SHARE_DOMAIN.to_owned()
     };
-    Some(wrong(what, advice).cause(if there.is_ours { Cause::Domain } else { Cause::User }))
+    Some(wrong(what, advice).cause(if found_in.is_ours { Cause::Domain } else { Cause::User }))
 }
 
 fn misspelt(question: &Question<'_>) -> Option<Finding> {

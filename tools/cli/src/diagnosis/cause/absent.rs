@@ -47,7 +47,8 @@ pub struct MissingPeer<'a> {
 }
 
 impl MissingPeer<'_> {
-    /// A finding on where the missing node is, or a guess at a mistake in the name. `None`: there is no evidence.
+    /// A finding about where the missing node is, or about a likely mistake in the name. `None`: there is no evidence.
+    /// `is_asked`: the user has asked about this name, so weaker guesses are reported too.
     pub fn explained(&self, is_asked: bool) -> Option<Finding> {
         let found = self.ended(true).or_else(|| self.elsewhere()).or_else(|| self.misnamed(is_asked));
         let found = found.or_else(|| self.ended(false));
@@ -75,11 +76,11 @@ impl MissingPeer<'_> {
 
     fn fact(&self) -> String {
         let nodes = self.nodes();
-        let does = verb(self.here(), nodes.len());
+        let does = verb(self.present(), nodes.len());
         format!("{} {does} {}, but no node {} it", list(&nodes), self.name, verb(self.missing, 1))
     }
 
-    /// A remark on a node that has used the name together with others, and has died.
+    /// A remark if a node on the `missing` side has died, while others on that side remain.
     pub fn one_of_several_died(&self) -> Option<Finding> {
         let start = format!("a {} of {} is gone: ", noun(self.missing), self.name);
         Some(self.last_ended(true)?.finding(&start).on(self.name).means(Verdict::YesBut))
@@ -95,7 +96,7 @@ impl MissingPeer<'_> {
     }
 
     /// The kind of the endpoints that exist.
-    fn here(&self) -> Kind {
+    fn present(&self) -> Kind {
         self.ends.first().map_or(Kind::Node, |end| end.detail.kind)
     }
 
@@ -103,8 +104,8 @@ impl MissingPeer<'_> {
     pub fn ended(&self, died: bool) -> Option<Finding> {
         let ended = self.last_ended(died)?;
         let start = format!("no node {} {} any more: ", verb(self.missing, 1), self.name);
-        // A script may publish one message and end, and a node may subscribe for one message.
-        let was_used = ended.has_taken && ended.runs || self.subscriptions().any(has_taken_few);
+        // A clean exit after use may be intended, as when a script publishes or receives a single message.
+        let was_used = (ended.has_taken && ended.runs) || self.subscriptions().any(has_taken_few);
         let verdict = if was_used && !died { Verdict::CannotTell } else { Verdict::No };
         if !ended.runs {
             return Some(ended.finding(&start).means(verdict));
@@ -125,29 +126,29 @@ impl MissingPeer<'_> {
         let others = self.host.domains.iter().filter(|domain| !std::ptr::eq(*domain, self.domain));
         let ends = others.flat_map(|domain| domain.endpoints(self.missing, self.name));
         let found: Vec<Endpoint<'_>> = ends.filter(|end| Role::of(*end) != Role::Tool).collect();
-        let is_near = |end: &&Endpoint<'_>| end.domain.number() == self.domain.number();
-        let there = found.iter().find(is_near).or(found.first())?;
-        let here = list(&self.nodes());
-        let start = format!("{here} and the {} {} do not meet on {}:", noun(self.missing), there.node(), self.name);
+        let has_same_id = |end: &&Endpoint<'_>| end.domain.number() == self.domain.number();
+        let there = found.iter().find(has_same_id).or(found.first())?;
+        let present = list(&self.nodes());
+        let start = format!("{present} and the {} {} do not meet on {}:", noun(self.missing), there.node(), self.name);
         let (domain, other) = (self.domain, there.domain);
-        let alone = |node: &str| {
+        let discovery_off = |node: &str| {
             let what = format!("{start} {node} was started with ROS_AUTOMATIC_DISCOVERY_RANGE=OFF");
             note(what, format!("unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start {node} again"))
                 .cause(Cause::DiscoveryOff)
         };
         let finding = if other.is_private() {
-            alone(&there.node())
+            discovery_off(&there.node())
         } else if domain.is_private() {
-            alone(&here)
+            discovery_off(&present)
         } else if domain.number() != other.number() {
             let (a, b) = (domain.number(), other.number());
-            let what = format!("{start} {here} is in domain {a}, and {} in domain {b}", there.node());
+            let what = format!("{start} {present} is in domain {a}, and {} in domain {b}", there.node());
             let advice =
                 format!("if they belong to one robot, start {} again after: export ROS_DOMAIN_ID={a}", there.node());
             note(what, advice).cause(Cause::Domain)
         } else {
             let what = format!(
-                "{start} {here} belongs to {}, and {} to {}",
+                "{start} {present} belongs to {}, and {} to {}",
                 owner_name(domain.owner),
                 there.node(),
                 owner_name(other.owner)
@@ -157,19 +158,20 @@ impl MissingPeer<'_> {
         Some(finding.of([there.node()]))
     }
 
-    /// The endpoints of other nodes that could be the missing one. A node's input and output differ on purpose.
+    /// The endpoints that could be the missing one under another name. The present nodes' own endpoints are excluded,
+    /// because a node's input and output have different names on purpose.
     fn candidates(&self) -> Vec<Endpoint<'_>> {
-        let here = self.nodes();
+        let present = self.nodes();
         let types: BTreeSet<&str> = self.ends.iter().map(|end| end.detail.type_name.as_str()).collect();
-        let mut fitting = Vec::from_iter(self.domain.all(self.missing));
-        fitting.retain(|end| types.contains(end.detail.type_name.as_str()) && is_of_robot(*end));
-        fitting.retain(|end| !here.contains(&end.started_node()) && !are_siblings(self.name, &end.detail.name));
-        fitting
+        let mut candidates = Vec::from_iter(self.domain.all(self.missing));
+        candidates.retain(|end| types.contains(end.detail.type_name.as_str()) && is_of_robot(*end));
+        candidates.retain(|end| !present.contains(&end.started_node()) && !are_siblings(self.name, &end.detail.name));
+        candidates
     }
 
-    /// Whether a node or viewer is on the other side of a candidate.
+    /// Whether the topic `other` already has a peer that is not a tool, which suggests that its name is correct.
     fn is_connected(&self, other: &str) -> bool {
-        self.domain.endpoints(self.here(), other).any(|end| Role::of(end) != Role::Tool)
+        self.domain.endpoints(self.present(), other).any(|end| Role::of(end) != Role::Tool)
     }
 
     /// A guess that the missing endpoint has a nearly equal name. Unless the user has asked, both names have to be unused.
@@ -179,7 +181,7 @@ impl MissingPeer<'_> {
             return None;
         }
         let mut others = self.candidates();
-        others.retain(|end| is_asked && !is_viewed || !self.is_connected(&end.detail.name));
+        others.retain(|end| (is_asked && !is_viewed) || !self.is_connected(&end.detail.name));
         let (other, how) = closest(self.name, others.iter().map(|end| end.detail.name.as_str()))?;
         let there = distinct(others.iter().filter(|end| end.detail.name == other).map(|end| end.started_node()));
         let difference = match how {
@@ -198,11 +200,11 @@ fn is_of_robot(end: Endpoint<'_>) -> bool {
     Role::of(end) == Role::Node && Role::of_name(&end.node()) != Role::Viewer
 }
 
-/// Whether a subscription has taken messages, but no stream of them.
+/// Whether a subscription has taken at least one message, but too few to count as a periodic stream.
 fn has_taken_few(end: Endpoint<'_>) -> bool {
     let mut taken = u64::from(end.received().since_start.taken);
     if end.is_remote() {
-        // A bridge does not confirm what is taken after the publisher has ended, but counts what it has sent.
+        // A bridge reports no takes after the publisher has exited, so use its count of sent messages too.
         let topics = end.domain.bridges().into_iter().flat_map(|bridge| bridge.topics);
         let sent = topics.filter(|topic| topic.name == end.detail.name && topic.direction == "out");
         taken = sent.map(|topic| topic.traffic.messages).fold(taken, u64::max);
@@ -219,6 +221,5 @@ pub fn other_shm(domain: u64) -> Finding {
     note(what, HOW_TO_SHARE).cause(Cause::OtherShm)
 }
 
-/// The advice on how nodes of two users can communicate.
 pub const HOW_TO_SHARE_DOMAIN: &str =
     "start both as one user, or both with SHOAL_GROUP set to a group that both users are in (export SHOAL_GROUP=…)";

@@ -1,5 +1,5 @@
-//! An action has five parts, which match one by one. The service that takes the goals represents the action, and these
-//! are the findings for the other four.
+//! Findings for an action. Its three services and two topics are matched independently. The caller checks the
+//! `send_goal` service; this file checks the other four parts, and the state of the last goal.
 
 use super::survey::topic_findings;
 use super::topic::{Topic, TopicKind};
@@ -45,7 +45,10 @@ pub fn findings(goals: &Topic<'_>, node: Option<&str>) -> Vec<Finding> {
 fn lost_result(client: Endpoint<'_>, results: &Topic<'_>) -> Option<Finding> {
     let services = results.readers_of(client);
     let call = Call::of(client, &services);
-    (call.state() == CallState::Orphaned).then(|| calls::finding(client, &services, &call))?
+    if call.state() != CallState::Orphaned {
+        return None;
+    }
+    calls::finding(client, &services, &call)
 }
 
 /// A remark if the last goal was rejected or aborted, or is open and shows no progress.
@@ -53,19 +56,21 @@ fn last_goal(service: &Topic<'_>, action: &str) -> Option<Finding> {
     let server = *service.readers.first()?;
     let publisher = |part| service.domain.endpoints(Kind::Publisher, &action_names::join(action, part)).next();
     let responses = service.senders.iter().map(|client| server.responses(*client));
+    // The first byte of a `send_goal` response is the field `accepted`.
     let is_rejected = responses.max_by_key(|it| it.newest)?.start.is_some_and(|[is_accepted, ..]| is_accepted == 0);
     let (node, states) = (server.node(), goals(publisher(STATUS)?));
     let finding = if is_rejected {
         remark(format!("{node} has rejected the last goal of {action}"))
     } else if states.contains(&GoalState::Open) {
-        let (open, feedback) = (publisher(STATUS)?.silence()?, publisher(FEEDBACK)?);
-        let silence = feedback.silence().map_or(open, |silence| silence.min(open));
+        let open_for = publisher(STATUS)?.silence()?;
+        let feedback = publisher(FEEDBACK)?;
+        let silence = feedback.silence().map_or(open_for, |silence| silence.min(open_for));
         if !is_stuck(silence, feedback.send_pattern().map_or(0, |pattern| pattern.longest_gap)) {
             return None;
         }
         let what = format!(
             "a goal of {action} is open for {}, and {node} has sent no feedback for {}",
-            span(open),
+            span(open_for),
             span(silence)
         );
         remark(what)
@@ -96,7 +101,7 @@ fn missing_part(goals: &Topic<'_>, part: &Topic<'_>) -> Option<Finding> {
 pub fn breaks(goals: &Topic<'_>, finding: &Finding) -> bool {
     let is_named = |client: &Endpoint<'_>| finding.nodes.contains(&client.node());
     matches!(finding.cause, Cause::NoServer | Cause::Stuck | Cause::TooEarly)
-        || finding.cause.is_mismatch() && goals.senders.iter().all(is_named)
+        || (finding.cause.is_mismatch() && goals.senders.iter().all(is_named))
 }
 
 /// An `action_msgs/GoalStatus` has an ID, a stamp and a status.
@@ -112,12 +117,14 @@ enum GoalState {
     Aborted,
 }
 
-/// The goals that the server of this status publisher knows, the oldest first.
+/// The states of the goals in the newest status message, the oldest first.
 fn goals(status: Endpoint<'_>) -> Vec<GoalState> {
-    let is_status = status.detail.type_name == "action_msgs/msg/GoalStatusArray";
-    let body = status.newest_body(MAX_GOALS * ENTRY_BYTES).filter(|_| is_status).unwrap_or_default();
+    if status.detail.type_name != "action_msgs/msg/GoalStatusArray" {
+        return Vec::new();
+    }
+    let body = status.newest_body(MAX_GOALS * ENTRY_BYTES).unwrap_or_default();
     let mut cursor = CdrCursor::new(&body, ByteOrder::Little);
-    // The body may be cut off, so the goals are read up to its end, whatever the length of the sequence is.
+    // Skip the sequence length: the body may be truncated, so entries are read until it ends.
     cursor.length();
     let state = |status| match status {
         1..=3 => Some(GoalState::Open),

@@ -16,11 +16,11 @@ use shoal_rmw::action_names::action_of;
 pub fn obstacles(domain: &Domain, name: &str) -> Vec<Finding> {
     let kinds = [Kind::Publisher, Kind::Subscription, Kind::Service, Kind::Client];
     let nodes: Vec<_> = kinds.into_iter().flat_map(|kind| domain.endpoints(kind, name)).map(|end| end.node()).collect();
-    let of_each = domain
+    let findings = domain
         .bridges()
         .into_iter()
         .filter_map(|status| by_rule(&status, name, &nodes).or_else(|| by_namespace(&status, name)));
-    of_each.map(|finding| finding.cause(Cause::Bridge).on(name)).collect()
+    findings.map(|finding| finding.cause(Cause::Bridge).on(name)).collect()
 }
 
 /// A finding for each quota that messages of the topic `name` have exceeded at a bridge of the domain.
@@ -47,18 +47,19 @@ fn by_quota(status: &Status, name: &str) -> Vec<Finding> {
 /// A finding if an `--allow` or `--deny` rule blocks the name. `nodes` are the local nodes that use the name.
 fn by_rule(status: &Status, name: &str, nodes: &[String]) -> Option<Finding> {
     let action = action_of(name).unwrap_or(name);
-    let is_meant = |refusal: &&Refusal| match refusal.name.split_once(':') {
+    let applies = |refusal: &&Refusal| match refusal.name.split_once(':') {
         Some(("node", node)) => nodes.iter().any(|known| known == node),
         Some(("action", refused)) => refused == action,
         Some((_, refused)) => refused == name,
         None => false,
     };
-    let meant: Vec<_> = status.refused.iter().filter(is_meant).collect();
-    let refusal = meant.iter().min_by_key(|refusal| refusal.peer.is_some())?;
+    let refusals: Vec<_> = status.refused.iter().filter(applies).collect();
+    // Prefer a rule for all links over a rule for one peer.
+    let refusal = refusals.iter().min_by_key(|refusal| refusal.peer.is_some())?;
     let bridge = status.name.escape_debug();
     let what = refusal.name.escape_debug();
     let crossing = if refusal.peer.is_some() {
-        let alike = meant.iter().filter(|other| other.denied_by == refusal.denied_by);
+        let alike = refusals.iter().filter(|other| other.denied_by == refusal.denied_by);
         let peers = alike.filter_map(|other| Some(other.peer.as_ref()?.escape_debug().to_string()));
         format!("crossing its link with {}", list(&distinct(peers)))
     } else {
@@ -88,7 +89,8 @@ fn by_namespace(status: &Status, name: &str) -> Option<Finding> {
     ))
 }
 
-/// A bridge reports a loss for minutes. So it means "Partly" if messages have arrived, also after the sender has stopped.
+/// The problems and drops that bridges report for a topic. A report stays in a bridge's status for minutes, so the
+/// verdict is at worst "Partly" if any message has arrived, even if the sender has since stopped.
 pub fn reported_problems(topic: &Topic<'_>) -> Vec<Finding> {
     let has_taken = || topic.pairings().iter().any(|pairing| pairing.stages().total.taken > 0);
     let soften = |finding: Finding| {
@@ -110,13 +112,14 @@ fn reported_problem(status: &Status, name: &str) -> Option<Finding> {
     Some(finding.cause(Cause::DdsBridge).means(if is_over { Verdict::YesBut } else { Verdict::No }))
 }
 
-/// A remote subscription counts as having taken the messages that the bridge drops, for example because of a limit.
+/// A remark if a bridge has dropped outgoing messages, for example because of a limit. The subscription's counters
+/// cannot show that, because they count those messages as taken.
 fn drops(status: &Status, topic: &Topic<'_>) -> Option<Finding> {
     let name = topic.name;
     let has_dropped = status.topics.iter().any(|it| it.name == name && it.direction == "out" && it.traffic.dropped > 0);
     let what = format!("the {} bridge has not passed on all of {name}{}", status.kind(), measurements(status, name));
-    let is_concerned = has_dropped && topic.readers.iter().any(|reader| reader.is_remote());
-    is_concerned.then(|| remark(what).cause(Cause::Unconfirmed).on(name))
+    let affects_remote_reader = has_dropped && topic.readers.iter().any(|reader| reader.is_remote());
+    affects_remote_reader.then(|| remark(what).cause(Cause::Unconfirmed).on(name))
 }
 
 /// Further sentences with the traffic of a topic and the round trips. Empty if no message has reached the bridge.

@@ -1,4 +1,7 @@
 //! Explains which work blocks a thread, and what to do about that.
+//!
+//! The victim is an endpoint that has to wait. The culprit is the endpoint whose callback occupies the victim's thread.
+//! If the work is no callback, a publisher or client that the work has used may still identify it.
 
 use super::node_state::how_to_inspect;
 use crate::diagnosis::names::is_builtin;
@@ -11,7 +14,7 @@ const OTHER_THREAD: &str = "another executor, or a multi-threaded executor and a
 
 /// The explanation of why a thread is blocked.
 pub struct Blame {
-    /// To be appended to the text of a finding, whose last sentence it ends.
+    /// A sentence to append to a finding. It begins with the full stop that ends the finding's own text.
     pub what: String,
     pub advice: String,
     /// The node whose callback it is.
@@ -31,8 +34,8 @@ pub fn starvation(victim: Endpoint<'_>) -> Option<Blame> {
     })
 }
 
-/// A publisher or client that was used by the work in which all threads of `victim` still are.
-fn holder(victim: Endpoint<'_>) -> Option<Endpoint<'_>> {
+/// A publisher or client that the still-running work has used, if that work blocks all threads of `victim`.
+fn blocking_sender(victim: Endpoint<'_>) -> Option<Endpoint<'_>> {
     let timing = victim.timing()?;
     let senders = victim.domain.all(Kind::Client).chain(victim.domain.all(Kind::Publisher));
     let mut own = senders.filter(|end| end.detail.ctx_id == victim.detail.ctx_id && !is_builtin(&end.detail.name));
@@ -48,7 +51,7 @@ pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
         Work::Callback(subject) => victim.domain.with_timeline_id(victim.detail.ctx_id, subject),
         Work::Other => None,
     };
-    let holder = holder(victim).filter(|_| dominant_work.is_running && culprit.is_none());
+    let sender = if dominant_work.is_running && culprit.is_none() { blocking_sender(victim) } else { None };
     let (work, mut advice) = match culprit {
         Some(client) if client.detail.kind == Kind::Client => {
             let code =
@@ -63,7 +66,7 @@ pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
             (callback.clone(), format!("make {callback} faster, or give it {OTHER_THREAD}"))
         }
         None => {
-            let code = match holder {
+            let code = match sender {
                 Some(end) => format!("the code of {} that has sent on {}", end.started_node(), end.detail.name),
                 None => "a timer, an intra-process callback or other code that takes no message".to_owned(),
             };
@@ -71,8 +74,9 @@ pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
         }
     };
     let usual = culprit.and_then(Endpoint::callback).map(|durations| durations.median);
+    // Running work counts as hung if it has lasted more than twice its usual time, or if that time is unknown.
     let hangs = dominant_work.is_running && usual.is_none_or(|usual| dominant_work.longest / 2 > usual);
-    let time = latency(usual.filter(|_| !hangs).unwrap_or(dominant_work.longest));
+    let time = latency(if hangs { dominant_work.longest } else { usual.unwrap_or(dominant_work.longest) });
     let mut what = match (hangs, dominant_work.is_exact) {
         (true, true) => format!(". Its thread has been in {work} for {time}"),
         (true, false) => format!(". Its thread has entered {work} {time} ago, and may still be there"),
@@ -97,5 +101,5 @@ pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
             ". If no callback runs: spin the node again. In rclpy, spin_once and spin_until_future_complete take \
                    a node out of its executor, so never call them in a callback";
     }
-    Blame { what, advice, node: culprit.or(holder).map(Endpoint::started_node) }
+    Blame { what, advice, node: culprit.or(sender).map(Endpoint::started_node) }
 }

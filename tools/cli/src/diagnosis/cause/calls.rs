@@ -17,7 +17,7 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
     let servers = distinct(services.iter().map(|service| service.node()));
     let server = list(&servers);
     let state = call.state();
-    let waits = |what: String, cause| {
+    let untaken_response = |what: String, cause| {
         if client.is_remote() {
             return note(what, REMOTE_ADVICE).cause(cause);
         }
@@ -26,7 +26,8 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
         }
         let what = what + &call.dominant_work.map(|work| blame(client, work).what).unwrap_or_default();
         let finding = note(what, format!("let {node} spin. {BLOCKED_EXECUTOR}{}", how_to_inspect(client)));
-        // A client that has given up need not spin, but one whose thread is held up would.
+        // A client may have given up on the call and stopped spinning. It is a fault only if other work is known to
+        // block the client's thread.
         let is_fault = call.dominant_work.is_some_and(|it| it.is_exact) && state != CallState::Late;
         finding.level(if is_fault { Level::Wrong } else { Level::Note }).cause(cause)
     };
@@ -63,14 +64,14 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
         }
         CallState::Stuck => {
             let waited = span(call.response_waited?);
-            waits(
+            untaken_response(
                 format!("{server} answered on {name} {waited} ago, but {node} has not taken the response"),
                 Cause::Stuck,
             )
         }
         CallState::AlwaysLate | CallState::Late => {
             let waited = latency(call.last_age.max(call.response_waited.unwrap_or(0)));
-            waits(
+            untaken_response(
                 format!("{server} answers on {name}, but a response waits {waited} until {node} takes it"),
                 Cause::Late,
             )

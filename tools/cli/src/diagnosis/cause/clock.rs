@@ -7,7 +7,7 @@ use crate::diagnosis::role::Role;
 use crate::format::{latency, span};
 use shoal_registry::Kind;
 
-/// A time that is off by more ns than this is not explained by latency.
+/// The largest offset in ns that latency can explain.
 pub const MAX_CLOCK_OFFSET: u64 = 2_000_000_000;
 
 /// What is wrong with a stamp.
@@ -18,7 +18,7 @@ pub enum BadStamp {
     Off(i64),
     /// The stamp of a transform is this many ns old when it is sent.
     Lags(u64),
-    /// The stamp is from this clock, but this node receives it and uses the other clock.
+    /// The stamp is from the given clock, but the named subscriber uses the other one (wall time or simulated time).
     OtherClock(Clock, String),
 }
 
@@ -83,7 +83,7 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
     let (node, name) = (sender.node(), &sender.detail.name);
     let behind = newest.sent_by_our_clock().saturating_sub(newest.source_timestamp);
     let finding = if behind.unsigned_abs() > MAX_CLOCK_OFFSET {
-        // This computer's clock may have been set since an older message.
+        // An old message proves nothing, because this computer's clock may have been set since then.
         if silence > MAX_CLOCK_OFFSET {
             return None;
         }
@@ -99,7 +99,7 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
         };
         finding.cause(Cause::Clock).means(Verdict::YesBut)
     } else {
-        // A header without a frame is not filled in at all.
+        // A zero stamp with an empty frame means that the node does not use the header at all.
         let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && frame_id(sender).is_none_or(|it| it.is_empty());
         let bad = BadStamp::of(Stamp::of(sender)?, sender).filter(|bad| !is_unused(bad))?;
         let what = format!("the messages of {node} on {name} have a time (header.stamp) that is {}", bad.words());
@@ -112,7 +112,7 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
 pub fn is_unusable_for(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
     let Some(stamp) = Stamp::of(sender) else { return false };
     let has_clock = sender.domain.endpoints(Kind::Publisher, CLOCK).next().is_some();
-    is_off(stamp) || has_clock && uses_other_clock(reader, stamp)
+    is_off(stamp) || (has_clock && uses_other_clock(reader, stamp))
 }
 
 fn is_off(stamp: Stamp) -> bool {
@@ -123,7 +123,7 @@ fn uses_other_clock(reader: Endpoint<'_>, stamp: Stamp) -> bool {
     reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
 }
 
-/// Whether a publisher that is silent for this many ns may be between two messages. `gap` is its last interval.
+/// Whether a silence of `silence` ns may be just the pause between two messages. `gap` is the previous such pause.
 fn still_sends(silence: u64, gap: Option<u64>) -> bool {
     silence <= MAX_CLOCK_OFFSET.saturating_add(gap.unwrap_or(0))
 }

@@ -1,4 +1,5 @@
-//! Explains the state of a reader that matches its senders, and where an endpoint has lost messages.
+//! Turns the state of a reader (a subscription or service) into a finding: why it is stuck, slow or losing messages,
+//! and what to do. `stages` determines the state; a `Pairing` is the reader with the senders that it matches.
 
 use super::busy::{blame, starvation};
 use super::mismatch::override_for;
@@ -38,12 +39,12 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
         }
         ReaderState::Slow => slow(pairing, stages),
         ReaderState::TakesNewest => {
-            let what = format!("{}, because its depth of 1 keeps only the newest", share(pairing, stages));
+            let what = format!("{}, because its depth of 1 keeps only the newest", taken_summary(pairing, stages));
             let mut finding = with_blame(remark(what).cause(Cause::SlowReader), pairing, stages);
             finding.advice.clear();
             finding
         }
-        ReaderState::SkippedEarlier => remark(share(pairing, stages)).cause(Cause::SlowReader),
+        ReaderState::SkippedEarlier => remark(taken_summary(pairing, stages)).cause(Cause::SlowReader),
         ReaderState::Late => {
             let what = format!("messages of {name} wait {} for {node}", latency(stages.age.max(stages.waited)?));
             with_blame(note(what, "if that is too long").cause(Cause::Late), pairing, stages)
@@ -69,7 +70,8 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
     Some(finding.means(state.verdict()).on(name).of(nodes))
 }
 
-/// Adds what holds up the reader's thread. The finding's advice is a condition, or empty.
+/// Adds the work that blocks the reader's thread, and advice on it. Any advice that the finding already has must be a
+/// condition such as "if that is too long", and becomes the prefix.
 fn with_blame(mut finding: Finding, pairing: &Pairing<'_>, stages: &Stages) -> Finding {
     let reader = pairing.reader;
     let mut advice = "check the load of the computer, and how often the node spins".to_owned();
@@ -88,12 +90,12 @@ fn with_blame(mut finding: Finding, pairing: &Pairing<'_>, stages: &Stages) -> F
     finding
 }
 
-/// `/detector takes 6 of 15 images/s from /image`, or the totals while no message comes.
-fn share(pairing: &Pairing<'_>, stages: &Stages) -> String {
+/// For example, `/detector takes 6 of 15 images/s from /image`. Gives the totals instead if nothing is skipped now.
+fn taken_summary(pairing: &Pairing<'_>, stages: &Stages) -> String {
     let (node, detail) = (pairing.reader.node(), pairing.reader.detail);
     let (name, noun) = (&detail.name, plural_noun(&detail.type_name));
     let (taken, sent) = (pairing.taken_per_second(), pairing.sent_per_second());
-    let skips_now = stages.recent.skipped > 0 || stages.waited.is_some() && stages.recent.taken == 0;
+    let skips_now = stages.recent.skipped > 0 || (stages.waited.is_some() && stages.recent.taken == 0);
     if stages.total.skipped > 0 && (!skips_now || taken >= sent) {
         return format!("{node} has missed {} of {} {noun} of {name}", stages.total.skipped, stages.total.all());
     }
@@ -102,17 +104,17 @@ fn share(pairing: &Pairing<'_>, stages: &Stages) -> String {
 
 fn slow(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
     let (node, qos) = (pairing.reader.node(), &pairing.reader.detail.qos);
-    let share = share(pairing, stages);
+    let taken_summary = taken_summary(pairing, stages);
     if stages.has_bursts && stages.waited.is_none() {
         let advice = format!("set a depth that holds a whole burst in the subscription of {node} (now {})", qos.depth);
-        return wrong(format!("{share}, which come in bursts"), advice).cause(Cause::SlowReader);
+        return wrong(format!("{taken_summary}, which come in bursts"), advice).cause(Cause::SlowReader);
     }
     let age = stages.age.filter(|age| *age >= LATE).map(latency);
-    let mut what = format!("{node} cannot keep up: {}", share.replacen(&node, "it", 1));
+    let mut what = format!("{node} cannot keep up: {}", taken_summary.replacen(&node, "it", 1));
     what.extend(age.iter().map(|age| format!(". They are {age} old when it takes them")));
-    let brief = age.map_or(share.clone(), |age| format!("{share}, {age} old"));
+    let brief = age.map_or(taken_summary.clone(), |age| format!("{taken_summary}, {age} old"));
     let mut finding = with_blame(wrong(what, "").cause(Cause::SlowReader).brief(brief), pairing, stages);
-    // With several publishers, the newest message does not replace the others.
+    // Suggest depth 1 only if the newest message supersedes the others: not for several publishers, tf or requests.
     if pairing.senders.len() == 1
         && pairing.reader.detail.type_name != TF_TYPE
         && pairing.reader.detail.kind != Kind::Service
@@ -200,8 +202,7 @@ fn came_too_late(pairing: &Pairing<'_>) -> Option<Finding> {
 const TAKE_SOONER: &str = "take them sooner";
 const ENLARGE_SHM: &str = "make /dev/shm larger (docker run --shm-size=1g), or take them sooner";
 
-/// The place of a loss, and its remedy.
-fn place_of_loss(cause: LossCause) -> (&'static str, &'static str) {
+fn location_and_remedy(cause: LossCause) -> (&'static str, &'static str) {
     match cause {
         LossCause::Overflow | LossCause::Depth | LossCause::LeftOut => ("in its full queue", TAKE_SOONER),
         LossCause::Bounds => ("at the bounds of SHOAL_CONFIG", "take them sooner, or raise those bounds"),
@@ -227,11 +228,11 @@ pub fn losses(end: Endpoint<'_>) -> Option<Finding> {
         _ => "message",
     };
     let lost = count(stats.lost.filter(|lost| *lost > 0)? as usize, thing);
-    let is_bound = |cause: LossCause| cause.may_overcount() || cause == LossCause::Bounds && stats.rejected > 0;
-    let bound = if stats.loss_causes.iter().any(is_bound) { "at most " } else { "" };
+    let is_upper_bound = |cause: LossCause| cause.may_overcount() || (cause == LossCause::Bounds && stats.rejected > 0);
+    let bound = if stats.loss_causes.iter().any(is_upper_bound) { "at most " } else { "" };
     let (node, name) = (end.node(), &end.detail.name);
     let mut what = format!("{node} has lost {bound}{lost} of {name} that its QoS would have kept");
-    let (places, mut remedies): (Vec<_>, Vec<_>) = stats.loss_causes.iter().map(place_of_loss).unzip();
+    let (places, mut remedies): (Vec<_>, Vec<_>) = stats.loss_causes.iter().map(location_and_remedy).unzip();
     if places.is_empty() {
         remedies.push("the node's log has the cause");
     } else {

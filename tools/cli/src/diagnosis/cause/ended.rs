@@ -1,4 +1,5 @@
-//! Nodes that have ended, and endpoints that their nodes have closed.
+//! Findings for nodes that have exited, crashed or restarted, and for endpoints that a running node has destroyed. The
+//! evidence is what their registry slots still contain. A successor is the restarted instance of a node.
 
 use super::node_state::REMOTE_ADVICE;
 use super::Cause;
@@ -12,39 +13,38 @@ use shoal_registry::{Detail, Kind};
 use shoal_shm::futex::Deadline;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// In place of the name of a node whose slot is reused.
+/// Stands for a node whose name is lost because its slot has been reused.
 const UNKNOWN_NODE: &str = "its node";
 
-/// For this many ns after a death, the node's successor is reported as restarted.
+/// A restart is reported for this many ns after the node died.
 const RECENT: u64 = 60_000_000_000;
-/// A successor may be this many ns older than the moment at which the death was noticed.
+/// A death is noticed with a delay, so a successor may have started up to this many ns before the recorded time.
 const NOTICED_WITHIN: u64 = 1_000_000_000;
 
 /// A node or endpoint of the robot that has left the graph.
 pub struct Ended {
     pub node: String,
-    /// `None`: no other process has noticed the end yet.
+    /// How many ns ago it left. `None`: no other process has noticed that yet.
     ago: Option<u64>,
-    /// The process had no shutdown, and is not known to have exited with status 0.
+    /// The process did not shut down its context, and is not known to have exited with status 0.
     pub died: bool,
     /// The node still runs, and has only closed the endpoint.
     pub runs: bool,
     /// The endpoint is a subscription that has taken a message.
     pub has_taken: bool,
-    /// A bridge has shown it, so the real node may still run. `died` is then about the bridge.
+    /// It was a bridge's proxy, so the real node may still be running. `died` then refers to the bridge.
     is_remote: bool,
 }
 
 impl Ended {
-    /// Those that `is_wanted` accepts, the latest first. Tools and viewers are left out, and so are nodes that were
-    /// started again.
+    /// The departed entities that `is_wanted` accepts, the latest first. Skips tools, viewers and restarted nodes.
     pub fn all(host: &Host, domain: &Domain, is_wanted: impl Fn(&Detail) -> bool) -> Vec<Ended> {
         let now = Deadline::now().nanos();
         let dead = domain.snapshot.dead.iter().map(|detail| (detail, None, true));
         let destroyed = domain.snapshot.destroyed.iter().map(|detail| (detail, None, false));
-        let departed = domain.departed.iter().map(|left| {
-            let ago = now.saturating_sub(left.gone.at_ms.saturating_mul(1_000_000));
-            (&left.detail, Some(ago), left.gone.died && !left.gone.has_succeeded)
+        let departed = domain.departed.iter().map(|exited| {
+            let ago = now.saturating_sub(exited.gone.at_ms.saturating_mul(1_000_000));
+            (&exited.detail, Some(ago), exited.gone.died && !exited.gone.has_succeeded)
         });
         let mut all = Vec::new();
         for (detail, ago, died) in dead.chain(destroyed).chain(departed).filter(|(detail, ..)| is_wanted(detail)) {
@@ -55,7 +55,8 @@ impl Ended {
             let is_tool = Role::of_name(&node) != Role::Node || node.contains(ZENOH_NODE);
             let is_watcher = detail.kind != Kind::Publisher && is_tool;
             if !is_restarted && !is_watcher && !node.contains(TF_LISTENER) {
-                let has_taken = domain.departed.iter().any(|left| left.has_taken && left.detail.slot == detail.slot);
+                let has_taken =
+                    domain.departed.iter().any(|exited| exited.has_taken && exited.detail.slot == detail.slot);
                 all.push(Ended { node, ago, died, runs, has_taken, is_remote: domain.snapshot.is_remote(detail) });
             }
         }
@@ -63,7 +64,7 @@ impl Ended {
         all
     }
 
-    /// `2 s ago`
+    /// For example, `2 s ago`.
     pub fn when(&self) -> String {
         self.ago.map_or_else(|| "a moment ago".to_owned(), |ns| format!("{} ago", span(ns)))
     }
@@ -101,7 +102,7 @@ fn has_successor(host: &Host, domain: &Domain, node: &str, ended: &Detail) -> bo
     has_node(domain) || host.domains.iter().any(has_same)
 }
 
-/// Whether a `node` with a generated name has been started again since its `end`.
+/// Whether `node` has a generated name, and was restarted under a new one after the time `end`.
 fn has_renamed_successor(domain: &Domain, node: &str, end: u64) -> bool {
     domain.all(Kind::Node).any(|live| {
         let since = domain.observer().stats(live.detail).map_or(0, |stats| stats.since);
@@ -117,7 +118,7 @@ pub fn dead_nodes(host: &Host, domain: &Domain) -> Vec<Finding> {
     latest.filter(|ended| ended.died).map(|ended| ended.finding("the node ").level(Level::Note)).collect()
 }
 
-/// A guess that the node which has died last should have been on the other side of a name.
+/// A guess that the most recently crashed node is the missing peer on the topic `name`.
 pub fn last_death(host: &Host, domain: &Domain, name: &str) -> Option<Finding> {
     let dead =
         Ended::all(host, domain, |detail| detail.kind == Kind::Node).into_iter().find(|it| it.died && !it.is_remote)?;
@@ -125,19 +126,19 @@ pub fn last_death(host: &Host, domain: &Domain, name: &str) -> Option<Finding> {
     Some(guess(&fact, &format!("it should have used {name}"), "").cause(Cause::Ended).on(name).of([dead.node]))
 }
 
-/// A note for each running node that `is_wanted` accepts, if its predecessor has died shortly before it
-/// started. The predecessor is known by its name, or by a publisher that stays for its readers.
+/// A note for each running node that `is_wanted` accepts, if its predecessor has died shortly before it started. The
+/// predecessor is known by its name, or by its publisher, which stays in the registry until its messages are read.
 pub fn restarts(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Finding> {
     let now = Deadline::now().nanos();
-    let stayed =
+    let unreaped =
         domain.snapshot.dead.iter().map(|detail| (detail, domain.observer().stats(detail).and_then(|it| it.gone)));
-    let ends = stayed.chain(domain.departed.iter().map(|left| (&left.detail, Some(left.gone))));
+    let ends = unreaped.chain(domain.departed.iter().map(|exited| (&exited.detail, Some(exited.gone))));
     let mut deaths: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
     for (detail, gone) in ends.filter(|(detail, _)| !is_builtin(&detail.name) && !domain.snapshot.is_remote(detail)) {
         if gone.is_some_and(|gone| !gone.died || gone.has_succeeded) {
             continue;
         }
-        // A death that no process has noticed yet has no time, but its node still has a name.
+        // A death that no process has noticed yet has no timestamp. The successor's start time is used instead.
         let death = gone.map(|gone| gone.at_ms.saturating_mul(1_000_000));
         let is_successor = |end: &Endpoint<'_>| {
             let since = domain.observer().stats(end.detail).map_or(0, |stats| stats.since);

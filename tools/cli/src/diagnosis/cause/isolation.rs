@@ -64,6 +64,7 @@ pub fn other_domains(host: &Host, domain: &str) -> Option<Finding> {
     let names = distinct(others.map(|other| other.name.clone()));
     let first = names.first()?;
     let what = format!("this shell uses domain {domain}, but the nodes run in domain {}", list(&names));
+    // With discovery off, each process has a private domain, whose name contains `.off-`.
     Some(if first.contains(".off-") {
         note(what, "unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start them again").cause(Cause::DiscoveryOff)
     } else {
@@ -77,8 +78,10 @@ pub fn other_directory(place: &Place, host: &Host, domain: &str) -> Option<Findi
     host.processes.iter().find_map(|process| {
         let folder = process.domains().filter_map(Path::parent).find(|folder| folder.ends_with(domain))?;
         let root = folder.parent()?.parent().filter(|root| *root != own && folder.exists())?.to_str()?;
-        // Each run of `shoal sim` has a directory of its own.
-        let root = Some(root).filter(|root| !root.contains("/shoal-sim-"))?;
+        // A run of `shoal sim` is isolated on purpose, in a directory of its own.
+        if root.contains("/shoal-sim-") {
+            return None;
+        }
         let what = format!(
             "this shell uses the directory {} (SHOAL_DIR), but process {} runs in {root}",
             place.root.display(),

@@ -1,4 +1,5 @@
-//! Findings for two endpoints of one name whose types or QoS profiles do not match.
+//! Findings for two endpoints of one name whose types or QoS profiles do not match. For a QoS mismatch, the finding
+//! also proposes a QoS override (a table in `SHOAL_CONFIG`) if one is safe.
 
 use super::Cause;
 use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
@@ -73,10 +74,11 @@ fn qos(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Finding> {
         reasons.join("; ").replace("READER", &to).replace("SENDER", &from)
     );
     let fixes: Vec<String> = policies.iter().map(|policy| fix(*policy, offered, requested, &from, &to)).collect();
-    // Without history, a subscription would miss the latched messages of other publishers. A table cannot select
-    // a node whose name changes with each start.
+    // The override normally weakens the subscription. It changes the publisher in two cases: a VOLATILE subscription
+    // would miss the latched messages of other publishers, and an override cannot select a node whose name changes at
+    // each start.
     let changes_publisher =
-        policies.contains(&PolicyKind::Durability) || reader.has_generated_name() && obeys_overrides(reader);
+        policies.contains(&PolicyKind::Durability) || (reader.has_generated_name() && obeys_overrides(reader));
     let (end, wanted) = if changes_publisher { (sender, requested) } else { (reader, offered) };
     let change = policies.iter().try_fold(QosOverride::default(), |change, policy| match policy {
         PolicyKind::Reliability => Some(QosOverride { reliability: Some(wanted.reliability), ..change }),
@@ -106,7 +108,8 @@ pub fn override_for(end: Endpoint<'_>, change: QosOverride) -> Option<QosOverrid
     (obeys_overrides(end) && is_safe).then_some(table)
 }
 
-/// With intra-process communication, which no middleware can see, Humble's rclcpp throws at TRANSIENT_LOCAL.
+/// Whether the endpoint's plugin supports overrides, and this one cannot crash the node. Humble's rclcpp throws on
+/// TRANSIENT_LOCAL with intra-process communication, and a middleware cannot detect whether that is on.
 fn can_apply(end: Endpoint<'_>, table: &QosOverride) -> bool {
     let mut contexts = end.domain.snapshot.contexts.iter();
     let reads_tables = contexts.any(|it| it.view.id == end.detail.ctx_id && it.view.version >= Version::WITH_OVERRIDES);
@@ -134,6 +137,7 @@ pub fn obeys_overrides(end: Endpoint<'_>) -> bool {
 
 /// Every QoS policy in which the offer does not meet the request.
 fn conflicts(offered: &Qos, requested: &Qos) -> Vec<PolicyKind> {
+    // `qos_compatible` reports only the first conflict, so resolve each one in a copy and check again.
     let mut requested = *requested;
     let mut found = Vec::new();
     while let Err(policy) = qos_compatible(offered, &requested) {

@@ -1,4 +1,4 @@
-//! Findings on other computers, which need a bridge that is connected.
+//! Findings about the connection to other computers: whether a bridge runs, and whether it has peers.
 
 use super::Cause;
 use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
@@ -27,7 +27,7 @@ pub fn other_computers(host: &Host, domain_id: &str) -> Vec<Finding> {
     vec![finding.cause(Cause::NoBridge)]
 }
 
-/// Those of [`other_computers`] that may need attention.
+/// The findings of [`other_computers`] that may need attention.
 pub fn problems(host: &Host, domain_id: &str) -> Vec<Finding> {
     other_computers(host, domain_id).into_iter().filter(|finding| finding.level < Level::Ok).collect()
 }
@@ -45,7 +45,7 @@ pub fn limited_nodes(domain: &Domain) -> Option<Finding> {
     (!nodes.is_empty()).then(|| finding.of(nodes))
 }
 
-/// Which peers a bridge has, and what it knows to keep others out.
+/// Reports a bridge's connections, and any known reason why other peers cannot connect.
 fn peers(domain_id: &str, status: &Status) -> Finding {
     let bridge = format!("the {} bridge of domain {domain_id}", status.kind());
     if let Some(silence) = status.silence() {
@@ -80,7 +80,8 @@ fn peers(domain_id: &str, status: &Status) -> Finding {
     finding.cause(Cause::NoBridge)
 }
 
-/// A variable with which this shell or a node of the domain asks another middleware for the network.
+/// The name of a network setting for another middleware, if this shell or a node has one in its environment. It shows
+/// that the user expects other computers to be reachable.
 fn setting(host: &Host, domain: Option<&Domain>) -> Option<&'static str> {
     let mut members = host.processes.iter().filter(|process| domain.is_some_and(|domain| domain.snapshot.has(process)));
     ignored::network_settings(ignored::value).next().or_else(|| {

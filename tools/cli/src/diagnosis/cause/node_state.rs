@@ -20,8 +20,8 @@ pub fn how_to_continue(process: &Process) -> String {
     format!("let it continue: kill -CONT {} (or `fg` in the terminal where Ctrl-Z stopped it)", process.pid)
 }
 
-/// A sentence, with a blank before it, on how to find out where the process of an endpoint hangs. Empty if that
-/// process is not known.
+/// A sentence, with a leading space, on how to find out where the process of an endpoint hangs. Empty if that process
+/// is not known.
 pub fn how_to_inspect(end: Endpoint<'_>) -> String {
     end.process()
         .map(|it| format!(" See what it does: py-spy dump --pid {0}, or gdb -p {0}", it.pid))
@@ -55,12 +55,13 @@ pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
     })
 }
 
-/// A lifecycle node publishes an event at the start and at the end of each transition. Its first transition configures it.
+/// A lifecycle node publishes two events per transition, and its first transition is `configure`. With at most this
+/// many events, it cannot be active yet.
 const EVENTS_UNTIL_CONFIGURED: u64 = 2;
 
 const MAX_EVENT_BYTES: usize = 1024;
 
-/// Whether this is a lifecycle node of this computer that is not active, also if it is in a transition.
+/// Whether `node` is a local lifecycle node that is not active. A node in a transition counts as not active.
 pub fn is_inactive(domain: &Domain, node: &str) -> bool {
     let mut publishers = domain.endpoints(Kind::Publisher, &format!("{node}/transition_event"));
     publishers.any(|publisher| {
@@ -69,7 +70,7 @@ pub fn is_inactive(domain: &Domain, node: &str) -> bool {
     })
 }
 
-/// The label of the goal state is the last field of `lifecycle_msgs/msg/TransitionEvent`.
+/// Whether a serialized `TransitionEvent` ends with the goal state's label "active", which is its last field.
 fn leads_to_active(event: &[u8]) -> bool {
     let text = String::from_utf8_lossy(event);
     text.trim_end_matches('\0').ends_with("\0active")

@@ -1,4 +1,5 @@
-//! Explains the state of a publisher that sends nothing: never, or not any more.
+//! Findings for a publisher that has never published, or has stopped. Silence alone is only a remark. It is a fault if
+//! the publisher is halted or overdue.
 
 use super::busy::blame;
 use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
@@ -14,11 +15,12 @@ use shoal_registry::Kind;
 pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -> Option<Finding> {
     let (node, name) = (sender.node(), topic.name);
     let state = match published.state() {
-        // Sensors, deadlines and timers wait for the player or the simulator.
+        // Silence is expected while the player or the simulated time is paused, even from a sensor or with a deadline.
         SenderState::Overdue | SenderState::SensorOff if replay::is_paused(sender) => SenderState::Quiet,
         SenderState::SensorOff if is_alone(topic, sender) => SenderState::Quiet,
         state => state,
     };
+    // Intra-process messages bypass the middleware, so the publisher may be sending without our seeing it.
     let is_unseen =
         topic.domain.snapshot.has_only_own_readers(sender.detail) && !node_state::is_inactive(topic.domain, &node);
     let nothing = if is_unseen { "sent nothing through the middleware" } else { "published nothing" };
@@ -34,16 +36,16 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
         (SenderState::Sends, _) => return None,
         (SenderState::Halted(halt), _) => halted(sender, halt, &format!("{node} publishes nothing on {name}"))?,
         (SenderState::NeverSent, _) => {
-            remark(format!("{node} has {nothing} on {name} yet{}", circumstance(topic, sender))).cause(Cause::Silent)
+            remark(format!("{node} has {nothing} on {name} yet{}", explanation(topic, sender))).cause(Cause::Silent)
         }
-        (SenderState::Quiet, _) => remark(silence()? + circumstance(topic, sender)).cause(Cause::Quiet),
-        (SenderState::SensorOff, _) => remark(silence()? + circumstance(topic, sender)).cause(Cause::Overdue),
+        (SenderState::Quiet, _) => remark(silence()? + explanation(topic, sender)).cause(Cause::Quiet),
+        (SenderState::SensorOff, _) => remark(silence()? + explanation(topic, sender)).cause(Cause::Overdue),
         (SenderState::Overdue, Some(work)) => {
             let blame = blame(sender, work);
             wrong(silence()? + &blame.what, blame.advice).cause(Cause::Overdue)
         }
         (SenderState::Overdue, None) if sender.is_remote() => {
-            wrong(silence()? + ", and misses its deadline" + circumstance(topic, sender), REMOTE_ADVICE)
+            wrong(silence()? + ", and misses its deadline" + explanation(topic, sender), REMOTE_ADVICE)
                 .cause(Cause::Overdue)
         }
         (SenderState::Overdue, None) => {
@@ -66,7 +68,7 @@ fn is_alone(topic: &Topic<'_>, sender: Endpoint<'_>) -> bool {
 }
 
 /// A further sentence on a publisher that sends nothing, or an empty text.
-fn circumstance(topic: &Topic<'_>, sender: Endpoint<'_>) -> &'static str {
+fn explanation(topic: &Topic<'_>, sender: Endpoint<'_>) -> &'static str {
     if sender.is_remote() {
         ". It is remote, and only the messages that the bridge has brought are counted"
     } else if node_state::is_inactive(topic.domain, &sender.node()) {

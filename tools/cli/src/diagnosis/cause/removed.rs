@@ -1,4 +1,5 @@
-//! Findings about domains whose files somebody has removed while their nodes run.
+//! Findings about domains whose files somebody has removed while their nodes run. Those nodes (the survivors) keep
+//! using the old files, while nodes that start later may create a second domain at the same path.
 
 use super::Cause;
 use crate::diagnosis::finding::{note, wrong, Finding};
@@ -25,19 +26,19 @@ pub fn of_domain(place: &Place, host: &Host, name: &str) -> Vec<Finding> {
     paths.iter().filter(|path| path.ends_with(name)).flat_map(|path| examine(host, path)).collect()
 }
 
-/// The directories that domains have or had.
+/// The paths of all domain directories to check, including those that no longer exist.
 fn paths(place: &Place, host: &Host, selected: &str) -> BTreeSet<PathBuf> {
     let mut paths: BTreeSet<PathBuf> = host.domains.iter().map(|domain| domain.snapshot.path.clone()).collect();
     let own = DomainDir::parent_of(&place.root, place.access);
     paths.insert(own.join(selected));
     paths.extend(host.unreadable.iter().map(|(name, _)| own.join(name)));
-    // A process maps its registry under the path without symbolic links.
+    // /proc lists mappings by their canonical paths, so convert those back to paths under `place.root`.
     let root = place.root.canonicalize().unwrap_or_default();
     let mapped = host.processes.iter().flat_map(|process| process.domains());
     paths.extend(mapped.filter_map(|file| Some(place.root.join(file.parent()?.strip_prefix(&root).ok()?))));
     paths.retain(|path| path.parent().and_then(Path::parent) == Some(&place.root));
     if !matches!(place.access, Access::Group(_)) {
-        // An engineer's shell often lacks the SHOAL_GROUP of the robot's nodes.
+        // Check the user's groups too, because an engineer's shell often lacks the SHOAL_GROUP of the robot's nodes.
         let groups = nix::unistd::getgroups().unwrap_or_default().into_iter();
         paths.extend(groups.map(|gid| place.root.join(Access::Group(gid.as_raw()).directory_name()).join(selected)));
     }

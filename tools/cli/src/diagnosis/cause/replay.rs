@@ -42,7 +42,7 @@ pub fn idle_player(senders: &[Endpoint<'_>]) -> Option<Finding> {
 /// Whether a publisher belongs to a paused player, or uses simulated time that stands still.
 pub fn is_paused(sender: Endpoint<'_>) -> bool {
     let domain = sender.domain;
-    player(domain, sender.detail.ctx_id).is_some() || sender.uses_sim_time() && stopped_clock(domain).is_some()
+    player(domain, sender.detail.ctx_id).is_some() || (sender.uses_sim_time() && stopped_clock(domain).is_some())
 }
 
 /// A note if the simulated time stands still.
@@ -54,6 +54,7 @@ pub fn stopped_clock(domain: &Domain) -> Option<Finding> {
     Some(note(format!("the simulated time of {} stands still", list(&clocks)), "").cause(Cause::NoClock).of(clocks))
 }
 
+/// A note if `context` is a player that is paused or waits for its nodes.
 fn player(domain: &Domain, context: u64) -> Option<Finding> {
     let nodes = domain.nodes_of(context);
     let name = list(&nodes);

@@ -15,16 +15,16 @@ pub enum Similarity {
 
 /// How `a` and `b` resemble each other. `None` if they do not, or are the same.
 pub fn similarity(a: &str, b: &str) -> Option<Similarity> {
-    let (small_a, small_b) = (a.to_lowercase(), b.to_lowercase());
+    let (lower_a, lower_b) = (a.to_lowercase(), b.to_lowercase());
     if a == b {
         None
-    } else if small_a == small_b {
+    } else if lower_a == lower_b {
         Some(Similarity::Case)
-    } else if small_a.ends_with(&small_b) || small_b.ends_with(&small_a) {
+    } else if lower_a.ends_with(&lower_b) || lower_b.ends_with(&lower_a) {
         // Names begin with a slash, so `ends_with` compares whole parts of the names.
         Some(Similarity::Namespace)
     } else {
-        are_misspelt(&small_a, &small_b).then_some(Similarity::Letters)
+        are_misspelt(&lower_a, &lower_b).then_some(Similarity::Letters)
     }
 }
 
@@ -43,7 +43,8 @@ fn are_misspelt(a: &str, b: &str) -> bool {
     longest > 3 && digits(a) == digits(b) && strsim::osa_distance(a, b) <= allowed
 }
 
-/// Whether two names differ only by the choice of short words, as `/ping` and `/pong`, or `/wheel_fl` and `/wheel_rr` do.
+/// Whether two names differ only by the choice of short words, as `/ping` and `/pong`, or `/wheel_fl` and `/wheel_rr`
+/// do. Such names differ on purpose.
 pub fn are_siblings(a: &str, b: &str) -> bool {
     let letters = |word: &str| word.to_lowercase().chars().collect::<BTreeSet<_>>();
     let is_other_word = |a: &str, b: &str| a.len() == b.len() && a.len() <= 4 && letters(a) != letters(b);

@@ -18,11 +18,12 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     }
     let absence = topic.absence(is_asked);
     if is_asked || !topic.is_background() {
-        // A tool that waits in vain for a topic without subscribers wants to know first that nothing is published.
+        // If only tools subscribe, the missing subscriber matters less than a silent publisher. Give the publisher's
+        // findings at least the same verdict, so that they sort first.
         let is_only_watched = topic.readers_in(Role::Node).is_empty();
-        let least = absence.as_ref().filter(|_| is_only_watched).map_or(Verdict::Yes, |absence| absence.verdict);
+        let min_verdict = absence.as_ref().filter(|_| is_only_watched).map_or(Verdict::Yes, |absence| absence.verdict);
         for finding in sender_findings(topic, is_asked) {
-            let verdict = finding.verdict.max(least);
+            let verdict = finding.verdict.max(min_verdict);
             found.push(finding.means(verdict));
         }
     }
@@ -33,9 +34,9 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     }
     if is_asked {
         let nodes = distinct(topic.endpoints().filter(|end| topic.role(*end) == Role::Node).map(Endpoint::node));
-        let is_user = |node: &str| nodes.binary_search_by(|known| known.as_str().cmp(node)).is_ok();
-        found.extend(duplicates::duplicate_names(topic.domain, is_user));
-        found.extend(ended::restarts(topic.domain, is_user));
+        let uses_topic = |node: &str| nodes.binary_search_by(|known| known.as_str().cmp(node)).is_ok();
+        found.extend(duplicates::duplicate_names(topic.domain, uses_topic));
+        found.extend(ended::restarts(topic.domain, uses_topic));
         found.extend(replay::idle_player(&topic.senders));
         if topic.senders.is_empty() {
             found.extend(topic.readers_in(Role::Node).into_iter().filter_map(delivery::stopped));
@@ -50,13 +51,13 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     joined(found)
 }
 
-/// The findings for the publishers or clients for which a reader waits.
+/// The findings for the senders (publishers or clients) that have at least one reader.
 fn sender_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     let has_sent = topic.senders.iter().any(|sender| sender.sent().total > 0);
     let mut found = Vec::new();
-    // Of several senders, some may never be used.
+    // Once any sender has sent, skip those that never have, unless they are stopped: unused senders are normal.
     for &sender in topic.senders.iter().filter(|sender| !has_sent || sender.sent().total > 0 || sender.is_stopped()) {
-        // A lazy publisher stops when its last subscriber leaves, and does not count a passive recorder.
+        // Ignore passive recorders: a lazy publisher does not count them, and stops when its last subscriber leaves.
         let mut readers = topic.readers_of(sender);
         readers.retain(|reader| !reader.detail.is_passive() && (is_asked || topic.role(*reader) != Role::Tool));
         if readers.is_empty() {
@@ -71,7 +72,9 @@ fn sender_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
             let is_notable = published.state() == SenderState::Quiet && was_steady;
             (quiet::finding(topic, sender, &published), is_notable || published.state().verdict() == Verdict::No)
         };
-        found.extend(finding.filter(|_| is_asked || is_notable));
+        if is_asked || is_notable {
+            found.extend(finding);
+        }
     }
     found
 }

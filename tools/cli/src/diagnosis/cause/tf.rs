@@ -1,4 +1,5 @@
-//! Findings for transforms that arrive, and still make lookups fail.
+//! Findings for tf data that is delivered, but makes lookups fail: a broken tree of frames, bad stamps, or sensor
+//! messages in a frame that the tree lacks. `Tree` has the transforms that were observed in one namespace.
 
 use super::clock::{self, BadStamp};
 use super::topic::{Topic, TopicKind};
@@ -10,28 +11,30 @@ use crate::diagnosis::tf_tree::{Edge, Rejected, Tree};
 use crate::format::{distinct, list, rate, span};
 use shoal_registry::Kind;
 
-/// The sensor data that mean nothing without a frame. A `JointState`, for example, needs none.
+/// The sensor types that are meaningless without a frame. A `JointState`, for example, needs none.
 const SPATIAL_TYPES: [&str; 5] = ["/LaserScan", "/MultiEchoLaserScan", "/PointCloud", "/PointCloud2", "/Range"];
 
 /// A publisher's rate has fallen if it is at most this fraction of the publisher's mean rate.
 const FALLEN_RATE: f64 = 0.8;
 
-/// The findings for a topic `tf`, together with the `tf_static` of its namespace. Of sensor data, only the frame is
-/// checked.
+/// The findings for a `tf` topic and the `tf_static` of its namespace. For a sensor topic, only the frame is checked.
+/// `is_asked`: the user has asked about this topic, so minor findings are included.
 pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     if is_asked && topic.senders.iter().any(|sender| is_sensor(*sender)) {
         return Vec::from_iter(of_sensor_data(topic));
     }
     let has_listener = topic.readers.iter().any(|reader| topic.role(*reader) != Role::Tool);
-    let is_wanted = is_asked || has_listener && !topic.name.ends_with("_static");
-    let Some(tree) = is_wanted.then(|| Tree::of(topic.domain, topic.name)).flatten() else { return Vec::new() };
+    if !is_asked && (!has_listener || topic.name.ends_with("_static")) {
+        return Vec::new();
+    }
+    let Some(tree) = Tree::of(topic.domain, topic.name) else { return Vec::new() };
     let mut found: Vec<Finding> = tree.conflicts().iter().map(|edges| several_sources(edges)).collect();
     if tree.unseen.is_empty() && !tree.edges.is_empty() {
         found.extend(several_roots(&tree, topic.domain));
     }
     found.extend(sensors(topic.domain, &tree.namespace).find_map(|sensor| unusable_frame(&tree, sensor)));
     found.extend(tree.rejected.iter().map(rejected));
-    found.extend(circle(&tree));
+    found.extend(cycle(&tree));
     found.extend(tree.edges.iter().filter_map(bad_stamp));
     found.extend(tree.edges.iter().filter_map(stopped));
     if is_asked && !tree.edges.iter().any(|edge| edge.has_stopped) {
@@ -39,10 +42,11 @@ pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     }
     let mut found: Vec<_> = found.into_iter().map(|finding| finding.means(Verdict::YesBut).on(topic.name)).collect();
     if is_asked {
-        let fixed = format!("{}tf_static", tree.namespace);
-        let fixed = Topic::new(topic.host, topic.domain, &fixed, TopicKind::Topic);
-        let of_listeners = fixed.pairings().into_iter().flat_map(|pairing| fixed.reader_findings(&pairing, false));
-        found.extend(of_listeners.filter(|_| fixed.name != topic.name));
+        let static_name = format!("{}tf_static", tree.namespace);
+        if static_name != topic.name {
+            let tf_static = Topic::new(topic.host, topic.domain, &static_name, TopicKind::Topic);
+            found.extend(tf_static.pairings().iter().flat_map(|pairing| tf_static.reader_findings(pairing, false)));
+        }
         found.extend(silent_publishers(&tree).map(|finding| finding.on(topic.name)));
         found.extend(unread_transforms(topic));
         // A lookup also fails if the message has a wrong time.
@@ -57,8 +61,7 @@ fn of_sensor_data(topic: &Topic<'_>) -> Option<Finding> {
     Some(trees_around(topic).into_iter().find_map(unusable)?.on(topic.name))
 }
 
-/// A finding if one of the topic's readers listens to tf, and cannot use the frame or the stamp of messages that mean
-/// nothing without a frame.
+/// A finding if a reader of one of the `SPATIAL_TYPES` listens to tf, and cannot look up the messages' frame or stamp.
 pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
     if !topic.senders.iter().any(|sender| is_spatial(*sender)) {
         return None;
@@ -66,7 +69,7 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
     for tree in trees_around(topic) {
         let Some(reader) = topic.readers.iter().find(|reader| listens_to(&tree, **reader)) else { continue };
         let unusable = |sender: &Endpoint<'_>| {
-            let bad_stamp = || clock::finding(*sender).filter(|_| clock::is_unusable_for(*sender, *reader));
+            let bad_stamp = || if clock::is_unusable_for(*sender, *reader) { clock::finding(*sender) } else { None };
             unusable_frame(&tree, *sender).or_else(bad_stamp)
         };
         if let Some(mut finding) = topic.senders.iter().find_map(unusable) {
@@ -85,7 +88,7 @@ pub fn outdated(topic: &Topic<'_>, is_wanted: impl Fn(&str, &str) -> bool) -> Ve
     edges.iter().filter_map(bad_stamp).map(|finding| finding.on(topic.name)).collect()
 }
 
-/// The trees that have a listener, in the namespaces of a topic.
+/// The trees that have a listener, and whose namespace contains the topic.
 fn trees_around<'a>(topic: &Topic<'a>) -> Vec<Tree<'a>> {
     let listeners = topic.domain.all(Kind::Subscription).filter(|end| end.detail.name.ends_with("/tf"));
     let names = distinct(listeners.map(|end| end.detail.name.clone()));
@@ -102,7 +105,10 @@ fn listens_to(tree: &Tree<'_>, end: Endpoint<'_>) -> bool {
 
 /// A remark on the frames that exist, for a node that listens to tf and publishes nothing.
 pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
-    let tree = Tree::of(topic.domain, topic.name).filter(|_| !topic.name.ends_with("_static"))?;
+    if topic.name.ends_with("_static") {
+        return None;
+    }
+    let tree = Tree::of(topic.domain, topic.name)?;
     let frames = Vec::from_iter(tree.frames().into_iter().map(str::to_owned));
     let what = match &tree.roots()[..] {
         [] => format!("{node} listens to tf, which has no frames"),
@@ -111,7 +117,7 @@ pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
     Some(remark(what).cause(Cause::Tf).on(topic.name))
 }
 
-/// The publishers of sensor messages in a namespace that a node reads.
+/// The publishers of sensor messages in a namespace, if something other than a tool subscribes.
 fn sensors<'a>(domain: &'a Domain, namespace: &'a str) -> impl Iterator<Item = Endpoint<'a>> {
     let is_read = move |name| domain.endpoints(Kind::Subscription, name).any(|end| Role::of(end) != Role::Tool);
     let publishers = domain.all(Kind::Publisher).filter(|end| is_sensor(*end));
@@ -165,7 +171,10 @@ fn fallen_rate(publisher: Endpoint<'_>) -> Option<Finding> {
 
 /// A remark on the nodes that could send transforms, and have sent none, such as a localizer without an initial pose.
 fn silent_publishers(tree: &Tree<'_>) -> Option<Finding> {
-    let nodes = Some(tree.silent_nodes()).filter(|nodes| !nodes.is_empty() && !tree.edges.is_empty())?;
+    let nodes = tree.silent_nodes();
+    if nodes.is_empty() || tree.edges.is_empty() {
+        return None;
+    }
     let has = if nodes.len() == 1 { "has" } else { "have" };
     let what = format!("{} {has} a publisher of transforms, and {has} sent nothing on it", list(&nodes));
     Some(remark(what).cause(Cause::Tf).of(nodes))
@@ -182,7 +191,7 @@ fn unread_transforms(topic: &Topic<'_>) -> Option<Finding> {
     Some(remark(what).cause(Cause::Tf).on(name).of([node]))
 }
 
-fn circle(tree: &Tree<'_>) -> Option<Finding> {
+fn cycle(tree: &Tree<'_>) -> Option<Finding> {
     let frames = Some(tree.in_circles()).filter(|frames| !frames.is_empty())?;
     let what = format!("the frames {} form a circle, or are below one", list(&frames));
     Some(wrong(what, "publish each transform in one direction only").cause(Cause::Tf))
@@ -230,7 +239,7 @@ fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
 fn bad_stamp(edge: &Edge<'_>) -> Option<Finding> {
     let (bad, node) = (edge.bad_stamp()?, edge.publisher.node());
     let what = format!("the stamp of {} -> {} from {node} is {}", edge.parent, edge.child, bad.words());
-    // tf2 can look up no present time on an edge whose stamps stay 0.
+    // A zero stamp is a definite fault: tf2 can never look up the current time on that edge.
     let finding = if bad == BadStamp::Zero { wrong(what, bad.advice(&node)) } else { note(what, bad.advice(&node)) };
     Some(finding.cause(Cause::Stamp).of([node]))
 }

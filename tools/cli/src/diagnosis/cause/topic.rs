@@ -1,4 +1,6 @@
-//! The endpoints of one topic or service, and the findings on a missing side and on each reader.
+//! [`Topic`] groups the endpoints of one name into senders (publishers or clients) and readers (subscriptions or
+//! services). It reports a missing side, and each reader's problems. `is_asked` means that the user has asked about
+//! this name, so findings that are normal in a healthy robot are included.
 
 use super::absent::MissingPeer;
 use super::mismatch::{ignores_its_own, is_match, obstacle};
@@ -33,7 +35,6 @@ impl TopicKind {
     }
 }
 
-/// The endpoints of one name in one domain.
 pub struct Topic<'a> {
     pub host: &'a Host,
     pub domain: &'a Domain,
@@ -51,7 +52,6 @@ impl<'a> Topic<'a> {
         Topic { host, domain, name, kind, senders, readers, is_about_readers: false }
     }
 
-    /// The topic or service of an endpoint.
     pub fn of(host: &'a Host, end: Endpoint<'a>) -> Topic<'a> {
         let is_service = TopicKind::Service.kinds().contains(&end.detail.kind);
         Topic::new(host, end.domain, &end.detail.name, if is_service { TopicKind::Service } else { TopicKind::Topic })
@@ -81,13 +81,12 @@ impl<'a> Topic<'a> {
         (sends || reads).then_some(self)
     }
 
-    /// Whether findings are reported only to a user who asks for this name. That applies to the names that every node
-    /// has. Of an action's three services and two topics, the service that takes the goals shows most problems of all.
+    /// Whether findings are reported only on request. That applies to built-in names, and to all parts of an action
+    /// except `send_goal`, which stands for the whole action.
     pub fn is_background(&self) -> bool {
-        is_builtin(self.name) || is_of_action(self.name) && !is_part(self.name, SEND_GOAL)
+        is_builtin(self.name) || (is_of_action(self.name) && !is_part(self.name, SEND_GOAL))
     }
 
-    /// The role of one of the readers.
     pub fn role(&self, reader: Endpoint<'_>) -> Role {
         if self.is_about_readers {
             Role::Node
@@ -96,7 +95,6 @@ impl<'a> Topic<'a> {
         }
     }
 
-    /// The readers that have this role.
     pub fn readers_in(&self, role: Role) -> Vec<Endpoint<'a>> {
         self.readers.iter().copied().filter(|reader| self.role(*reader) == role).collect()
     }
@@ -111,7 +109,7 @@ impl<'a> Topic<'a> {
         (!self.senders.is_empty() || !self.readers.is_empty()).then_some(self)
     }
 
-    /// A finding if one side is missing, or a node of one side.
+    /// A finding if the topic has no senders or no readers, or if one of several nodes on a side has died.
     pub fn absence(&self, is_asked: bool) -> Option<Finding> {
         if self.is_background() && !is_asked {
             return None;
@@ -119,9 +117,12 @@ impl<'a> Topic<'a> {
         let [sender, reader] = self.kind.kinds();
         let nodes = self.readers_in(Role::Node);
         if self.senders.is_empty() {
-            // A service needs no client.
+            // A service without clients is normal.
             let ends = if nodes.is_empty() { self.readers.clone() } else { nodes };
-            let missing = (self.kind == TopicKind::Topic && !ends.is_empty()).then(|| self.missing(sender, ends))?;
+            if self.kind == TopicKind::Service || ends.is_empty() {
+                return None;
+            }
+            let missing = self.missing(sender, ends);
             let is_needed = is_asked || self.readers_in(Role::Tool).len() < self.readers.len();
             let explained = missing.explained(is_asked).filter(|finding| is_needed || finding.cause != Cause::Ended);
             return explained.or_else(|| is_asked.then(|| missing.unexplained()));
@@ -138,10 +139,9 @@ impl<'a> Topic<'a> {
             return missing.explained(is_asked).or_else(|| self.only_viewed()).or(Some(missing.unexplained()));
         }
         // A topic without subscribers is normal, unless its last subscriber has died while messages still come.
-        missing
-            .ended(true)
-            .filter(|_| self.senders.iter().any(|end| end.sent().per_second > 0.0))
-            .map(|it| it.on(self.name))
+        let crash = missing.ended(true)?;
+        let is_active = self.senders.iter().any(|end| end.sent().per_second > 0.0);
+        is_active.then(|| crash.on(self.name))
     }
 
     fn missing(&self, missing: Kind, ends: Vec<Endpoint<'a>>) -> MissingPeer<'a> {
@@ -191,7 +191,7 @@ impl<'a> Topic<'a> {
         }
         let stages = pairing.stages();
         let is_notable = match stages.state() {
-            // An action's client reads status and feedback only during a goal, and its server may run that in a callback.
+            // Action clients read status and feedback only during a goal, and a server may run it in a callback.
             ReaderState::Stuck if self.is_background() => {
                 self.kind == TopicKind::Service
                     && (stages.dominant_work.is_none() || !self.name.ends_with("/get_result"))
@@ -206,9 +206,12 @@ impl<'a> Topic<'a> {
             }
             state => state.verdict() >= Verdict::Partly,
         };
-        found.extend(delivery::finding(pairing, &stages).filter(|_| is_asked || is_notable));
+        if is_asked || is_notable {
+            found.extend(delivery::finding(pairing, &stages));
+        }
         let role = self.role(pairing.reader);
-        if role == Role::Tool || role == Role::Viewer && !self.readers_in(Role::Node).is_empty() {
+        if role == Role::Tool || (role == Role::Viewer && !self.readers_in(Role::Node).is_empty()) {
+            // A watcher's problem is not the robot's: keep only the serious ones, and weaken their verdict.
             found.retain(|finding| finding.verdict >= Verdict::Partly);
             for finding in &mut found {
                 finding.verdict = Verdict::YesBut;
@@ -227,8 +230,8 @@ fn are_both_remote(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
     remote_identity(sender.detail).is_some() && remote_identity(reader.detail).is_some()
 }
 
-/// DDS announces a service without a type hash. A bridge shows such an endpoint again once it knows the hash, and the
-/// first one is then no mismatch.
+/// Drops outdated proxies. DDS announces a service without a type hash, and a bridge creates a second proxy once it
+/// knows the hash. The first must not be reported as a type mismatch.
 fn without_placeholders(mut ends: Vec<Endpoint<'_>>) -> Vec<Endpoint<'_>> {
     let has_hash = |end: &Endpoint<'_>| end.detail.type_hash != TypeHash::default();
     let known: BTreeSet<String> =

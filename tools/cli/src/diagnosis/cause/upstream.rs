@@ -1,4 +1,4 @@
-//! Follows the inputs of a silent node, and those of the silent nodes before it.
+//! Looks for the reason why a node is silent by checking its inputs, and recursively those of silent upstream nodes.
 
 use super::survey::topic_findings;
 use super::topic::Topic;
@@ -28,7 +28,7 @@ pub fn causes(host: &Host, domain: &Domain, silence: &Finding) -> Vec<Finding> {
             found.extend(inputs);
         }
     }
-    // In a control loop, the search comes back to the silent node.
+    // In a control loop the search returns to the original topic, which is not its own cause.
     found.retain(|finding| finding.name != silence.name);
     found.sort_by_key(Finding::rank);
     joined(found)

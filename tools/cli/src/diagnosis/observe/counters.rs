@@ -1,4 +1,5 @@
-//! The message counters of one domain at one moment, and the rates between two such moments.
+//! The message counters of one domain at one moment, and the rates between two such moments. Each moment is a
+//! measurement. The methods that take `before` compare this measurement with the previous one.
 
 use super::send_pattern::SendPattern;
 use super::snapshot::Snapshot;
@@ -15,7 +16,7 @@ use std::time::Duration;
 /// The fewest send times from which jitter is computed.
 const JITTER_TIMES: usize = 4;
 
-/// A part of a measurement stands for the whole if their rates differ by less than this share.
+/// Jitter may be computed from a part of the interval, if that part's rate is within this fraction of the whole's.
 const RATE_TOLERANCE: f64 = 0.1;
 
 pub struct Counters {
@@ -31,7 +32,7 @@ struct SenderCounters {
     total: u64,
     dropped: u64,
     newest: Option<SamplePreview>,
-    /// The age of that message at [`Counters::at`], so that the silences of two senders can be compared.
+    /// The age of `newest` at [`Counters::at`], so that the silences of two senders can be compared.
     silence: Option<u64>,
     recent: SendTimes,
     since: u64,
@@ -83,7 +84,6 @@ pub struct Received {
     pub has_unread: bool,
 }
 
-/// What the process of a context does.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ContextActivity {
     /// How often per second other processes have woken the context.
@@ -114,7 +114,7 @@ impl Counters {
             }
             let take_counts = match detail.kind {
                 Kind::Subscription => TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)),
-                // Their hot cells have no room for counts. A release that records no ages only shows its last take.
+                // These have no take counter, so count their recorded ages. An older release gives only 0 or 1.
                 Kind::Service | Kind::Client => {
                     let taken = stats.ages.takes_since(AgeSum::default()).max((stats.newest_taken > 0).into());
                     TakeCounts { taken, missed: stats.lost.unwrap_or(0) as u32 }
@@ -123,7 +123,7 @@ impl Counters {
             };
             receivers.insert(detail.slot, ReceiverCounters { take_counts, stats, has_unread });
         }
-        // Mapping the publishers' memory is slow, so it comes after all counters, which should be of one moment.
+        // Mapping the publishers' memory is slow. Do it last, so that all counters are read at nearly the same time.
         for detail in &snapshot.live {
             if let Some(sender) = senders.get_mut(&detail.slot).filter(|sender| sender.total > 0) {
                 sender.newest = peek.newest(observer, detail);
@@ -151,7 +151,7 @@ impl Counters {
         let SendTimes { newest, times } = &self.senders.get(&sender)?.recent;
         let later = times.iter().take_while(|sent_at| **sent_at > time).count();
         let is_whole = later < times.len() || *newest == times.len() as u64;
-        times[..later].last().copied().filter(|_| is_whole)
+        (is_whole && later > 0).then(|| times[later - 1])
     }
 
     pub fn send_pattern(&self, sender: SlotId) -> Option<SendPattern> {
@@ -164,21 +164,21 @@ impl Counters {
         let zero = SenderCounters::default();
         let [now, old] = [self, before].map(|counters| counters.senders.get(&sender).unwrap_or(&zero));
         let (count, seconds) = (now.total.saturating_sub(old.total), self.seconds_since(before));
-        // A topic with a period longer than the measurement has one message or none, so its last interval counts.
-        // A single interval is no period: every node publishes two parameter events when it starts.
+        // If the period is longer than the measurement, counting gives 0 or 1, so use the gap between the last two
+        // messages. Require three messages, because every node publishes two parameter events when it starts.
         let is_steady =
             count <= 1 && now.total > 2 && self.send_pattern(sender).is_some_and(|pattern| pattern.is_steady());
-        let slow = now.newest.as_ref().and_then(SamplePreview::pace).filter(|pace| is_steady && pace * seconds < 2.0);
+        let by_gap = now.newest.as_ref().and_then(SamplePreview::pace).filter(|pace| is_steady && pace * seconds < 2.0);
         let exact = || exact_rate((&old.recent, before.at), (&now.recent, self.at));
         Sent {
             total: now.total,
-            per_second: slow.or_else(exact).unwrap_or(count as f64 / seconds),
+            per_second: by_gap.or_else(exact).unwrap_or(count as f64 / seconds),
             dropped: now.dropped,
             dropped_per_second: now.dropped.saturating_sub(old.dropped) as f64 / seconds,
         }
     }
 
-    /// `logged` are the sender's times by the events of its threads, which usually reach further back than its ring.
+    /// `logged` has the send times from the threads' timelines, which usually reach further back than the ring.
     pub fn jitter(&self, before: &Counters, sender: SlotId, logged: &[u64]) -> Option<u64> {
         let in_ring = &self.senders.get(&sender)?.recent.times;
         let times = if logged.len() > in_ring.len() { logged } else { in_ring };
@@ -188,7 +188,7 @@ impl Counters {
     pub fn received(&self, before: &Counters, receiver: SlotId) -> Received {
         let [now, old] = [self, before].map(|counters| counters.receivers.get(&receiver).copied().unwrap_or_default());
         let TakeCounts { taken, missed } = now.take_counts.since(old.take_counts);
-        // The count of a service or client wraps around earlier.
+        // The counter of a service or client has only 24 bits, and `takes_since` handles its wrap-around.
         let taken = if now.take_counts.taken < old.take_counts.taken {
             now.stats.ages.takes_since(old.stats.ages)
         } else {

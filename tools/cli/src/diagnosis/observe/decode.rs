@@ -2,7 +2,6 @@
 
 use shoal_message::{ByteOrder, CdrCursor, Scalar};
 
-/// The type of `/tf` and `/tf_static`.
 pub const TF_TYPE: &str = "tf2_msgs/msg/TFMessage";
 
 /// One `geometry_msgs/TransformStamped`.
@@ -13,7 +12,7 @@ pub struct Transform {
     /// `header.stamp`, in ns.
     pub stamp: i64,
     pub pose: Pose,
-    /// Why tf2 ignores the transform.
+    /// The reason, if tf2 would ignore the transform.
     pub rejection: Option<&'static str>,
     /// From Kilted on, tf2 also ignores a transform whose quaternion does not have the length 1.
     pub is_normalized: bool,

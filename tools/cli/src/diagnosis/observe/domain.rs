@@ -1,4 +1,6 @@
-//! One domain with its endpoints, their processes, and the traffic since the previous measurement.
+//! [`Domain`] is one measurement of a domain: its graph, processes and counters, with the counters of the previous
+//! measurement for rates. [`Endpoint`] is a handle with which the checks query all that for one endpoint or node. A
+//! timeline is a context's log of thread events (waits, takes and sends).
 
 use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
@@ -21,19 +23,18 @@ use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
-/// The topic of simulated time.
 pub const CLOCK: &str = "/clock";
 
-/// The name of the node that a tf2 listener creates ends in an address, which changes with each start.
+/// The name prefix of the node that a tf2 listener creates. An address follows, which changes with each start.
 pub const TF_LISTENER: &str = "/transform_listener_impl_";
 
-/// rclcpp needs fewer ns than this to drop a message without a callback.
+/// The longest time in ns that rclcpp needs to discard a message that it has already delivered intra-process.
 const MAX_DROP_TIME: u64 = 200_000;
 
 /// Fewer messages than this in one measurement give no reliable rate, unless they are evenly spaced.
 const FEW_MESSAGES: f64 = 10.0;
 
-/// What one measurement of a domain leaves for the next, and what is collected in between.
+/// The state that is carried from one measurement to the next, and the data that is polled in between.
 pub(super) struct Collector {
     counters: Rc<Counters>,
     observer: Rc<Observer>,
@@ -43,7 +44,7 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    /// Reads what the nodes keep only for a short time.
+    /// Reads thread events and transforms before the nodes overwrite them.
     pub(super) fn poll(&mut self) {
         self.threads.poll();
         self.transforms.poll(&self.observer, &self.peek);
@@ -65,14 +66,13 @@ pub struct Domain {
     pub snapshot: Snapshot,
     /// Nodes and endpoints that have left the graph, and whose slots are not reused yet.
     pub departed: Vec<Departed>,
-    /// The lock-step run in this domain.
     pub run: Option<RunView>,
     node_names: HashMap<SlotId, String>,
     /// For each name, the indices of its endpoints in `snapshot.live`.
     by_name: HashMap<String, Vec<usize>>,
     /// The process of each live context, as far as `/proc` shows that process to this user.
     processes: HashMap<u64, Process>,
-    /// By their contexts.
+    /// The status of each Zenoh bridge, by its context ID.
     zenoh_bridges: OnceCell<HashMap<u64, Status>>,
     observer: Rc<Observer>,
     peek: Rc<Peek>,
@@ -152,7 +152,12 @@ impl Domain {
 
     /// Where the threads of a context spend their time. `None` in a lock-step run, in which they wait for their turns.
     pub fn timing(&self, context: u64) -> Option<&Timing> {
-        self.timings.get(&context).filter(|_| self.run.as_ref().is_none_or(|run| !run.members.contains(&context)))
+        let is_in_lock_step = self.run.as_ref().is_some_and(|run| run.members.contains(&context));
+        if is_in_lock_step {
+            None
+        } else {
+            self.timings.get(&context)
+        }
     }
 
     /// The endpoint of a context that a timeline names.
@@ -189,12 +194,10 @@ impl Domain {
         self.now.activity(&self.before, context)
     }
 
-    /// The directory with the files of the domain.
     pub fn dir(&self) -> &DomainDir {
         self.observer.dir()
     }
 
-    /// The status of each bridge.
     pub fn bridges(&self) -> Vec<Status> {
         self.bridges_by_context().map(|(_, status)| status).collect()
     }
@@ -217,7 +220,6 @@ impl Domain {
         self.processes.get(&context)
     }
 
-    /// Whether the process has joined this domain.
     pub fn has_process(&self, process: &Process) -> bool {
         process.is_in(self.snapshot.registry)
     }
@@ -255,7 +257,6 @@ pub struct Endpoint<'a> {
 }
 
 impl<'a> Endpoint<'a> {
-    /// The full name of the endpoint's node.
     pub fn node(self) -> String {
         owner(&self.domain.node_names, self.detail)
     }
@@ -334,13 +335,14 @@ impl<'a> Endpoint<'a> {
 
     /// How long the callback of this subscription, service or client takes.
     pub fn callback(self) -> Option<Durations> {
-        // An earlier endpoint of the process may have had the same slot.
-        let time = self.timing()?.callback(self.timeline_id()).filter(|_| self.received().since_start.taken > 0)?;
-        (time.median > MAX_DROP_TIME || !self.may_be_bypassed()).then_some(time)
+        // Require a take, because the timeline may have the callbacks of an earlier endpoint in the same slot.
+        let time = self.timing()?.callback(self.timeline_id())?;
+        let has_taken = self.received().since_start.taken > 0;
+        (has_taken && (time.median > MAX_DROP_TIME || !self.may_be_bypassed())).then_some(time)
     }
 
-    /// The threads that run the callbacks of this reader or node, the busiest first. All threads of a process work for
-    /// its only node.
+    /// The threads that run the callbacks of this reader or node, the busiest first. If a context has only one node,
+    /// all its threads count for that node.
     pub fn loads(self) -> Vec<Load> {
         let Some(timing) = self.timing() else { return Vec::new() };
         if self.detail.kind != Kind::Node {
@@ -369,7 +371,6 @@ impl<'a> Endpoint<'a> {
         self.domain.endpoints(Kind::Publisher, "/rosout").any(|end| end.detail.ctx_id == self.detail.ctx_id)
     }
 
-    /// See [`Snapshot::pid`].
     pub fn pid(self) -> Option<u32> {
         self.domain.snapshot.pid(self.detail)
     }
@@ -385,17 +386,15 @@ impl<'a> Endpoint<'a> {
         self.domain.activity(self.detail.ctx_id).cpu_percent.filter(|_| !self.is_remote())
     }
 
-    /// What this publisher or client has sent.
     pub fn sent(self) -> Sent {
         self.domain.now.sent(&self.domain.before, self.detail.slot)
     }
 
-    /// The newest message of this publisher or client.
     pub fn newest(self) -> Option<SamplePreview> {
         self.domain.now.newest(self.detail.slot)
     }
 
-    /// The age of that message at the measurement, in ns.
+    /// The time in ns from the endpoint's newest message to the measurement.
     pub fn silence(self) -> Option<u64> {
         self.domain.now.silence(self.detail.slot)
     }
@@ -418,7 +417,6 @@ impl<'a> Endpoint<'a> {
         self.domain.now.send_pattern(self.detail.slot)
     }
 
-    /// Whether this publisher or client sends in bursts.
     pub fn has_bursts(self) -> bool {
         self.send_pattern().is_some_and(|pattern| pattern.has_bursts(self.sent().per_second))
     }
@@ -427,7 +425,7 @@ impl<'a> Endpoint<'a> {
     /// in bursts.
     pub fn is_irregular(self) -> bool {
         let is_rare = self.sent().per_second * self.domain.seconds() < FEW_MESSAGES;
-        self.has_bursts() || is_rare && self.send_pattern().is_some_and(|pattern| !pattern.is_steady())
+        self.has_bursts() || (is_rare && self.send_pattern().is_some_and(|pattern| !pattern.is_steady()))
     }
 
     /// When this publisher or client sent its first message after `time`, if that is known.
@@ -442,12 +440,10 @@ impl<'a> Endpoint<'a> {
         bodies.into_iter().next().map(|body| body.bytes)
     }
 
-    /// What this publisher of tf has sent.
     pub fn transforms(self) -> Option<&'a SeenTransforms> {
         self.domain.transforms.get(&self.detail.slot)
     }
 
-    /// The responses of this service to a client.
     pub fn responses(self, client: Endpoint<'_>) -> Responses {
         let taken = client.received().since_start.taken.into();
         self.domain.peek.responses(&self.domain.observer, self.detail, client.detail, taken)

@@ -5,7 +5,6 @@ use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::Place;
 use shoal_shm::segment::{Access, DomainDir};
 
-/// A domain that can be read.
 pub struct OpenDomain {
     pub name: String,
     pub owner: NodeOwner,

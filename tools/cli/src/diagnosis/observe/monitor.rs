@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// For how long `why` and `doctor` measure the traffic.
 pub const WINDOW: Duration = Duration::from_secs(1);
 
-/// The time between two calls of [`Monitor::poll`]. A thread keeps the events of about 50 messages.
+/// The time between two calls of [`Monitor::poll`]. A thread's event log holds only about 50 messages.
 pub const POLL_PERIOD: Duration = Duration::from_millis(10);
 
 /// The domains and ROS processes of this computer, with the traffic since the previous measurement.
@@ -50,8 +50,7 @@ impl Host {
             .filter(|process| process.is_on_our_network() && !process::is_ros2_daemon(process))
     }
 
-    /// The domain with this name that a user wants to see: the own one, or else that of another user if only that has
-    /// nodes.
+    /// The domain to show for this name: our own, unless only another user's domain of that name is in use.
     pub fn shown(&self, name: &str) -> Option<&Domain> {
         let in_use = self.domains.iter().filter(|domain| domain.name == name && domain.is_in_use());
         in_use.min_by_key(|domain| !domain.is_ours).or_else(|| self.own(name))
@@ -95,7 +94,7 @@ impl Monitor {
         Host { domains, unreadable, hidden, other_shm, processes: self.processes.clone() }
     }
 
-    /// Collects what the nodes keep only for a short time. Call this often between two measurements.
+    /// Reads thread events and transforms before the nodes overwrite them. Call this often between measurements.
     pub fn poll(&mut self) {
         self.collectors.values_mut().for_each(Collector::poll);
     }
@@ -105,7 +104,6 @@ impl Monitor {
         self.collectors.get_mut(&snapshot.registry).map(|collector| collector.transforms(snapshot)).unwrap_or_default()
     }
 
-    /// Polls for this long.
     pub fn poll_for(&mut self, time: Duration) {
         let start = Instant::now();
         while let Some(rest) = time.checked_sub(start.elapsed()) {

@@ -1,13 +1,13 @@
-//! How a publisher has spaced its messages: steadily, in bursts, or not any more.
+//! Classifies a publisher by its recent send times: steady, bursty or stopped. A stream is a run of periodic messages.
 
 use shoal_client::peek::SendTimes;
 
-/// How many of the newest send times describe the present.
+/// The number of newest send times that are evaluated.
 const RECENT: usize = 32;
 /// A stream has at least this many messages, and has lasted this many ns.
 pub const STREAM_MESSAGES: u64 = 10;
 const STREAM_TIME: u64 = 900_000_000;
-/// Messages that follow each other within this many ns may come from a loop instead of a timer.
+/// Gaps of fewer ns than this suggest a one-off loop instead of a timer.
 const LOOP_GAP: u64 = 500_000;
 /// A stream has stopped after this many of its longest recent gaps, but never before `MIN_SILENCE` ns.
 const MISSED_GAPS: u64 = 5;
@@ -49,7 +49,7 @@ impl SendPattern {
         })
     }
 
-    /// Whether the recent gaps are about equal.
+    /// Whether the longest recent gap is at most 1.5 times the mean.
     pub fn is_steady(&self) -> bool {
         self.longest_gap / 3 <= self.mean_gap / 2
     }
@@ -66,7 +66,7 @@ impl SendPattern {
         self.total as f64 * 1e9 / self.lifetime.saturating_add(self.silence).max(1) as f64
     }
 
-    /// Whether the publisher pauses most of the time, and then sends quickly. It has just sent `per_second`.
+    /// Whether the median gap is under a tenth of the period that the rate implies. `per_second` is the current rate.
     pub fn has_bursts(&self, per_second: f64) -> bool {
         self.total >= STREAM_MESSAGES && self.usual_gap as f64 * per_second.max(self.mean_rate()) < 0.1e9
     }
@@ -76,19 +76,18 @@ impl SendPattern {
         self.stream_time() >= self.lifetime / 2
     }
 
-    /// Whether the publisher has sent a stream of messages, and is now silent for much longer than ever in that stream.
+    /// Whether the publisher was sending a stream, and has now been silent for much longer than any recent gap.
     pub fn has_stopped(&self) -> bool {
         let is_paced = self.usual_gap >= LOOP_GAP || self.has_always_streamed();
         let was_stream = is_paced && self.total >= STREAM_MESSAGES && self.stream_time() >= STREAM_TIME;
         was_stream && self.is_silent_beyond(self.longest_gap)
     }
 
-    /// Like [`has_stopped`](Self::has_stopped), also for a stream that has lasted only for a moment.
+    /// Like [`has_stopped`](Self::has_stopped), but without a minimum duration of the stream.
     pub fn has_stopped_early(&self) -> bool {
         self.usual_gap >= LOOP_GAP && self.total >= STREAM_MESSAGES && self.is_silent_beyond(self.longest_gap)
     }
 
-    /// Whether the publisher is silent for much longer than this period.
     pub fn is_silent_beyond(&self, period: u64) -> bool {
         is_overdue(self.silence, period)
     }

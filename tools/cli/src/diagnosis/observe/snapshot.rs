@@ -1,4 +1,4 @@
-//! The state of a domain at one moment.
+//! A copy of a domain's graph at one moment: its contexts, nodes and endpoints, live or dead, without any traffic.
 
 use crate::machine::process::{FileId, Process};
 use shoal_bridge_core::member::{DDS_NODE, ZENOH_NODE};
@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// A context with its memory and its slots.
 pub struct ContextEntry {
     pub view: ContextView,
     /// The size of the context's files in bytes.
@@ -46,7 +45,7 @@ pub struct Snapshot {
     pub live: Vec<Detail>,
     /// Nodes and endpoints of killed processes that have not been removed yet.
     pub dead: Vec<Detail>,
-    /// Endpoints that their process has destroyed before it ended. They stay until their last messages are read.
+    /// Endpoints that were destroyed properly, and whose process has exited. They stay until their messages are read.
     pub destroyed: Vec<Detail>,
     /// The name of each bridge's own node, by the bridge's context.
     bridges: HashMap<u64, String>,
@@ -57,7 +56,6 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Whether the process has joined this domain.
     pub fn has(&self, process: &Process) -> bool {
         process.is_in(self.registry)
     }
@@ -83,8 +81,8 @@ impl Snapshot {
         let contexts = contexts.collect();
         let memory = files.values().sum();
         let in_graph = |d: &&Detail| {
-            (d.state == SlotState::Live || d.state == SlotState::Joining && d.is_passive())
-                && owner(d) == Some(ContextLife::Alive)
+            let is_passive = d.state == SlotState::Joining && d.is_passive();
+            (d.state == SlotState::Live || is_passive) && owner(d) == Some(ContextLife::Alive)
         };
         let live = slots.iter().filter(in_graph).cloned().collect();
         let ended = slots.iter().filter(|d| owner(d).is_none_or(|life| life == ContextLife::Dead));
@@ -108,7 +106,7 @@ impl Snapshot {
         snapshot
     }
 
-    /// Records the contexts of the bridges' own nodes among these.
+    /// Finds the bridges' own nodes among `details`, and remembers their contexts.
     pub(super) fn record_bridges<'a>(&mut self, details: impl Iterator<Item = &'a Detail>) {
         let nodes = details.filter(|d| d.kind == Kind::Node && [DDS_NODE, ZENOH_NODE].contains(&&*d.name));
         self.bridges.extend(nodes.map(|node| (node.ctx_id, node.name.clone())));
@@ -165,13 +163,11 @@ impl Snapshot {
         topics
     }
 
-    /// The full name of the node in each slot.
     pub fn node_names(&self) -> HashMap<SlotId, String> {
         self.nodes().map(|node| (node.slot, full_name(node))).collect()
     }
 }
 
-/// The namespace and name of a node.
 pub fn full_name(node: &Detail) -> String {
     node.full_name()
 }

@@ -1,4 +1,5 @@
-//! Collects the events of the threads of a domain. A thread keeps only its newest events, so they are read often.
+//! Polls the timelines of a domain: shared logs in which each thread records its waits, takes and sends. A thread has a
+//! lane there, which holds only its newest events. A run is a series of events without a gap.
 
 use super::snapshot::Snapshot;
 use crate::diagnosis::timing::{Starvation, ThreadLog, ThreadState};
@@ -9,9 +10,9 @@ use shoal_shm::timeline::{Event, Stall, Step, TimelineReader};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
-/// This many events of a thread outlast a measurement, so that the next one knows how the thread works.
+/// The number of a thread's events that are carried over to the next measurement, as context.
 const KEPT_EVENTS: usize = 256;
-/// A thread with more events in one measurement is only sampled.
+/// Beyond this many events of one thread, the older half is dropped.
 const MAX_EVENTS: usize = 1 << 15;
 
 #[derive(Default)]
@@ -22,7 +23,7 @@ pub struct Threads {
 #[derive(Default)]
 struct ContextThreads {
     timeline: TimelineReader,
-    /// By the numbers of their lanes.
+    /// By lane number.
     threads: BTreeMap<usize, Events>,
 }
 
@@ -32,12 +33,12 @@ struct Events {
     runs: Vec<Vec<Event>>,
     count: usize,
     stall: Option<Stall>,
-    /// At the previous measurement.
+    /// The thread's CPU times at the previous measurement.
     cpu: Option<(Instant, CpuTimes)>,
 }
 
 impl Threads {
-    /// Follows the contexts and threads that run now.
+    /// Starts reading the timelines of new contexts, and drops those of dead ones.
     pub fn open(&mut self, dir: &DomainDir, snapshot: &Snapshot) {
         let mut known = std::mem::take(&mut self.contexts);
         for context in snapshot.contexts.iter().filter(|context| context.view.life == ContextLife::Alive) {
@@ -47,7 +48,6 @@ impl Threads {
         }
     }
 
-    /// Reads the new events.
     pub fn poll(&mut self) {
         for context in self.contexts.values_mut() {
             for new in context.timeline.read() {
@@ -55,6 +55,7 @@ impl Threads {
                 events.thread = new.thread;
                 events.stall = new.stall;
                 events.count += new.events.len();
+                // `Inherit` means that a new thread has taken over the lane, so it starts a new run.
                 for (number, part) in new.events.chunk_by(|_, next| next.step != Step::Inherit).enumerate() {
                     let continues = number == 0 && !new.follows_gap && part[0].step != Step::Inherit;
                     match events.runs.last_mut() {
@@ -93,8 +94,8 @@ impl Threads {
 }
 
 impl Events {
-    /// The times since the previous call, if the thread has waited for a CPU for longer than it has run, and for a quarter
-    /// of the time.
+    /// The CPU times since the previous call, if the thread was starved. Either it never ran although it was runnable,
+    /// or it waited for a CPU longer than it ran, and for at least a quarter of the time.
     fn starvation(&mut self, process: &Process, thread: u32) -> Option<Starvation> {
         let now = process.cpu_times(thread)?;
         let (then, before) = self.cpu.replace((Instant::now(), now))?;
@@ -102,9 +103,10 @@ impl Events {
         let elapsed = then.elapsed().as_nanos() as u64;
         let waited = now.waited.checked_sub(before.waited)?;
         let is_starved = waited > ran && waited >= elapsed / 4;
-        // The kernel counts a wait only at its end.
+        // The kernel adds a wait to its statistics only when the wait ends, so one in progress is missing.
         let runnable = if now.is_runnable { elapsed } else { ran + waited };
-        (is_starved || ran == 0 && before.is_runnable && now.is_runnable).then_some(Starvation { ran, runnable })
+        let never_ran = ran == 0 && before.is_runnable && now.is_runnable;
+        (is_starved || never_ran).then_some(Starvation { ran, runnable })
     }
 
     fn keep_newest(&mut self, count: usize) {

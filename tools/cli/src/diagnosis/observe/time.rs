@@ -24,7 +24,8 @@ impl SimTime {
         let publisher = publishers.max_by_key(|publisher| publisher.newest().map(|newest| newest.sent_at))?;
         let newest = publisher.newest()?;
         let now = time_in(&newest)?;
-        let factor = publisher.newest_before().filter(|_| domain.has_rates()).and_then(|before| {
+        let previous = if domain.has_rates() { publisher.newest_before() } else { None };
+        let factor = previous.and_then(|before| {
             let passed = now.checked_sub(time_in(&before)?).filter(|passed| *passed >= 0)?;
             Some(passed as f64 / newest.sent_at.saturating_sub(before.sent_at).max(1) as f64)
         });
@@ -72,7 +73,6 @@ impl Stamp {
         Some(Stamp::new(time_in(&newest)?, newest.sent_at, newest.sent_by_our_clock(), SimTime::of(sender.domain)))
     }
 
-    /// The age, unless the stamp is not set.
     pub fn known_age(self) -> Option<i64> {
         (!self.is_zero).then_some(self.age)
     }
@@ -80,12 +80,11 @@ impl Stamp {
 
 /// How old a message was by its header and the wall clock when it was sent. `None`: it has no stamp.
 pub fn stamp_age(type_name: &str, message: &SamplePreview) -> Option<i64> {
-    let stamp = time_in(message).filter(|_| begins_with_header(type_name))?;
+    let stamp = if begins_with_header(type_name) { time_in(message)? } else { return None };
     Stamp::new(stamp, message.sent_at, message.sent_by_our_clock(), None).known_age()
 }
 
-/// While a publisher writes a large message, the body of its last one is gone. The message of the previous measurement
-/// counts then.
+/// The first of the two whose body is readable. While a publisher writes a large message, its last one is gone.
 fn with_body(newest: Option<SamplePreview>, previous: Option<SamplePreview>) -> Option<SamplePreview> {
     [newest, previous].into_iter().flatten().find(|message| message.start.is_some())
 }

@@ -9,14 +9,14 @@ use shoal_rmw::Deadline;
 use shoal_shm::ring;
 use std::collections::{BTreeMap, HashMap};
 
-/// At most so many messages of a publisher are read at a time, and this many bytes of each.
+/// The limits for one poll of a publisher: the number of messages, and the bytes of each.
 const MAX_MESSAGES: u64 = 256;
 const MAX_BYTES: usize = 1 << 20;
-/// Further frames of a publisher are left out.
+/// The maximum number of frames that are tracked for one publisher.
 const MAX_FRAMES: usize = 10_000;
 /// A transform that was not sent for this many ns has paused.
 const PAUSE: u64 = 2_000_000_000;
-/// A gap is kept for this many ns, unless a longer one follows.
+/// The longest gap between two stamps is remembered for this many ns, and then replaced by the next gap.
 const RECENT: u64 = 1_000_000_000;
 
 /// The newest transform that a publisher has sent between two frames.
@@ -30,7 +30,7 @@ pub struct SeenTransform {
     pub wall_time: i64,
     /// When its stamp was sent for the first time. tf2 ignores a repeated stamp.
     pub updated_at: u64,
-    /// The longest recent time between two stamps, or 0, and when that has ended.
+    /// The longest recent gap between two new stamps (0 if none), and the time at which that gap ended.
     pub gap: u64,
     pub gap_end: u64,
     /// How many of the messages that were read had such a transform.
@@ -79,7 +79,6 @@ pub struct SeenTransforms {
     pub frames: BTreeMap<(String, String), SeenTransform>,
     /// Why tf2 ignores other transforms, by child and parent.
     pub rejected: BTreeMap<(String, String), &'static str>,
-    /// How many messages were read.
     pub messages: u64,
     /// How many messages since the first poll were overwritten or could not be read.
     pub unread: u64,
@@ -95,7 +94,7 @@ pub struct Transforms {
 }
 
 impl Transforms {
-    /// Follows the publishers that exist now.
+    /// Starts tracking new tf publishers, and drops those that are gone.
     pub fn open(&mut self, snapshot: &Snapshot) {
         let mut known = std::mem::take(&mut self.publishers);
         for publisher in snapshot.live.iter().filter(|it| it.kind == Kind::Publisher && it.type_name == TF_TYPE) {
@@ -112,7 +111,6 @@ impl Transforms {
         }
     }
 
-    /// Reads the new messages.
     pub fn poll(&mut self, observer: &Observer, peek: &Peek) {
         for seen in self.publishers.values_mut() {
             seen.poll(observer, peek);
@@ -154,7 +152,7 @@ impl SeenTransforms {
                     }
                     continue;
                 }
-                // A static transform that was corrected stays in its publisher's history.
+                // A valid transform clears earlier rejections, because a corrected static one stays in the history.
                 self.rejected.retain(|(child, _), _| *child != key.0);
                 if let Some(seen) = self.frames.get_mut(&key) {
                     seen.add(transform, body);

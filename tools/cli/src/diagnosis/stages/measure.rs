@@ -1,4 +1,6 @@
-//! Fills in the stages of an endpoint from what was observed.
+//! Computes the inputs of the rules in `states` from the observed counters and thread timings: [`Published`] for a
+//! sender, [`Stages`] for a reader, and [`Call`] for a client. Times are in ns. Dominant work is the callback or other
+//! work that has occupied most of a reader's thread, and so explains a delay.
 
 use super::{Call, Counts, Halt, Published, Stages, LATE};
 use crate::diagnosis::observe::{Endpoint, Received};
@@ -18,8 +20,8 @@ pub fn halt(end: Endpoint<'_>) -> Option<Halt> {
     }
 }
 
-/// The work of a reader's threads that explains at least half of a wait of `delay` ns, which began at `from`. The
-/// timeline may not reach back that far, so work that has taken half of the measurement counts too.
+/// The work that explains at least half of a wait of `delay` that began at `from`. The threads' event logs might not
+/// reach back that far, so work that has filled half of the measurement counts too.
 fn dominant_work(reader: Endpoint<'_>, from: u64, delay: u64) -> Option<DominantWork> {
     let (timing, began) = (reader.timing()?, reader.domain.began());
     let fills =
@@ -33,13 +35,13 @@ fn stall(reader: Endpoint<'_>, time: u64) -> Option<DominantWork> {
 }
 
 fn is_sensor_data(type_name: &str) -> bool {
-    type_name.starts_with("sensor_msgs/") && !type_name.ends_with("/Joy") || type_name.ends_with("/Odometry")
+    (type_name.starts_with("sensor_msgs/") && !type_name.ends_with("/Joy")) || type_name.ends_with("/Odometry")
 }
 
 impl Published {
     pub fn of(sender: Endpoint<'_>) -> Published {
         let sent = sender.sent();
-        let pattern = sender.send_pattern().filter(|_| sender.detail.kind == Kind::Publisher);
+        let pattern = if sender.detail.kind == Kind::Publisher { sender.send_pattern() } else { None };
         let deadline = Some(sender.detail.qos.deadline).filter(|deadline| *deadline != Qos::INFINITE);
         let is_sensor = is_sensor_data(&sender.detail.type_name);
         let held_up_by = || {
@@ -49,8 +51,7 @@ impl Published {
         Published {
             halt: halt(sender),
             total: sent.total,
-            has_paused: pattern
-                .is_some_and(|pattern| pattern.has_stopped() || is_sensor && pattern.has_stopped_early()),
+            has_paused: pattern.is_some_and(|it| it.has_stopped() || (is_sensor && it.has_stopped_early())),
             misses_deadline: pattern.zip(deadline).is_some_and(|(it, limit)| it.is_silent_beyond(limit.unsigned_abs())),
             held_up_by: held_up_by(),
             is_sensor,
@@ -71,15 +72,15 @@ impl<'a> Pairing<'a> {
         let (reader, qos) = (self.reader, &self.reader.detail.qos);
         let received = reader.received();
         let waited = self.waited(&received);
-        // History was sent before the reader existed, so its age says nothing of the reader.
-        let age = received.age.filter(|_| received.stats.newest_taken >= received.stats.since);
+        // Ignore the age of a latched message that was sent before the reader existed: it is not the reader's delay.
+        let age = if received.stats.newest_taken >= received.stats.since { received.age } else { None };
         let from = match waited {
             Some(waited) if received.taken == 0 => reader.domain.now() - waited,
             _ => received.stats.newest_taken,
         };
         let skips = received.stats.skips;
         let dominant_work = age.max(waited).and_then(|delay| dominant_work(reader, from, delay.max(LATE)));
-        // Between two stalls, the cause is the work during the last one.
+        // If the reader is not stalled right now, use the work that caused its last skip.
         let dominant_work = dominant_work.or_else(|| stall(reader, skips.last));
         let (lost, missed) = (received.stats.lost.unwrap_or(0), received.since_start.missed.into());
         Stages {
@@ -94,7 +95,7 @@ impl<'a> Pairing<'a> {
             longest_work: reader.timing().map_or(0, |timing| timing.longest_work(reader.timeline_id())),
             since_skip: reader.domain.now().saturating_sub(skips.last),
             skip_period: skips.longest_gap,
-            // A thread for which no message waits may be idle where its executor does not show it.
+            // Inexact work may really be idle time, so it counts only while messages are waiting.
             dominant_work: dominant_work.filter(|dominant_work| dominant_work.is_exact || waited.is_some()),
             is_starved: reader.timing().is_some_and(|timing| timing.starved_run_time(reader.timeline_id()).is_some()),
             wants_only_newest: reader.detail.kind == Kind::Subscription
@@ -111,6 +112,7 @@ impl<'a> Pairing<'a> {
         }
     }
 
+    /// How long unread messages have waited since the last take. `None` for a short wait without a lasting backlog.
     fn waited(&self, received: &Received) -> Option<u64> {
         if !received.has_unread {
             return None;
@@ -123,12 +125,11 @@ impl<'a> Pairing<'a> {
         (received.has_backlog || waited >= LATE).then_some(waited)
     }
 
-    /// The sender of the newest message.
     pub fn newest_sender(&self) -> Option<Endpoint<'a>> {
         self.senders.iter().copied().max_by_key(|sender| sender.newest().map(|newest| newest.sent_at))
     }
 
-    /// A sender whose last message before the measurement has expired untaken, if the subscription takes nothing.
+    /// A sender whose message from before the measurement expired unread, if the subscription is taking nothing.
     pub fn with_expired_message(&self) -> Option<Endpoint<'a>> {
         let (reader, received) = (self.reader, self.reader.received());
         // One expired message of a quiet topic says nothing about the next one.
@@ -177,19 +178,20 @@ impl Call {
     pub fn of(client: Endpoint<'_>, services: &[Endpoint<'_>]) -> Call {
         let now = client.domain.now();
         let responses: Vec<_> = services.iter().map(|service| service.responses(client)).collect();
-        // The responses are counted later than the requests.
+        // Responses are counted later than requests, so limit their number to that of the requests.
         let answered = responses.iter().map(|responses| responses.count).max().unwrap_or(0).min(client.sent().total);
         let last_response = responses.iter().filter_map(|responses| responses.newest).max();
         let received = client.received();
         let offered_at = services.iter().map(|service| service.received().stats.since).min().unwrap_or(0);
-        // A response that is no longer kept has been read, and may be that to the last request.
+        // `None` if all responses were read and are gone: the last request may then have been answered.
         let answered_at = last_response.or((answered == 0).then_some(offered_at.max(received.stats.since)));
         let last_request = client.newest().map(|request| request.sent_at);
-        // The result of an action is answered when its goal ends.
+        // A `get_result` request stays unanswered until its goal ends, which is normal.
         let unanswered =
             answered_at.filter(|time| last_request > Some(*time) && !is_part(&client.detail.name, GET_RESULT));
-        let oldest_unread = responses.iter().filter_map(|it| it.next).min().filter(|_| client.counts_responses());
-        let waiting = oldest_unread.or(last_response).filter(|_| received.has_backlog);
+        let oldest_unread =
+            if client.counts_responses() { responses.iter().filter_map(|it| it.next).min() } else { None };
+        let waiting = if received.has_backlog { oldest_unread.or(last_response) } else { None };
         let response_waited = waiting.map(|time| now.saturating_sub(time));
         let last_age = received.stats.last_age;
         let dominant_work = match response_waited {
@@ -197,8 +199,8 @@ impl Call {
             None => dominant_work(client, received.stats.newest_taken, last_age),
         };
         let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
-        // After a call that has timed out, a program may leave its executor for good.
-        let explains = |it: &DominantWork| is_in_call || it.is_exact && !(it.is_running && it.work == Work::Other);
+        // Unattributed work that still runs proves nothing: after a time-out, a program may stop spinning for good.
+        let explains = |it: &DominantWork| is_in_call || (it.is_exact && !(it.is_running && it.work == Work::Other));
         Call {
             halt: halt(client),
             sent: client.sent().total,

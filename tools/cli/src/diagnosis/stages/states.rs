@@ -1,5 +1,6 @@
-//! The numbers of each stage, and the state of a sender, reader or client that follows from them. A service is a reader
-//! of requests. All times are in ns.
+//! The rules that classify a sender, reader or client, and give each state a verdict. They are pure functions of the
+//! numbers in [`Published`], [`Stages`] and [`Call`], and the first rule that applies wins. A service counts as a
+//! reader of requests. All times are in ns.
 
 use crate::diagnosis::finding::Verdict;
 use crate::diagnosis::timing::{DominantWork, Durations, Work};
@@ -10,12 +11,12 @@ pub const LATE: u64 = 100_000_000;
 pub const LAG: u64 = 200_000_000;
 /// A message that has waited for this many ns is out of date.
 pub const STALE: u64 = 1_000_000_000;
-/// Nothing that has waited for fewer ns counts as stuck.
+/// The shortest wait that can count as stuck.
 const MIN_STUCK_TIME: u64 = 2_000_000_000;
 /// A reader may miss this share of the messages, as on a busy computer.
 const MAX_MISSED_SHARE: f64 = 0.05;
 
-/// Whether a wait or pause is too long to be explained by the longest one that has ended.
+/// Whether a wait is over `MIN_STUCK_TIME`, and over three times the longest earlier wait that did end.
 pub fn is_stuck(waited: u64, longest_before: u64) -> bool {
     waited > MIN_STUCK_TIME.max(longest_before.saturating_mul(3))
 }
@@ -25,7 +26,6 @@ pub fn is_stuck(waited: u64, longest_before: u64) -> bool {
 pub enum Halt {
     /// A signal or a debugger has stopped its process.
     Stopped,
-    /// Its context was shut down.
     ShutDown,
     /// It is on a computer to which the link is lost.
     CutOff,
@@ -36,12 +36,11 @@ pub enum Halt {
 pub struct Published {
     pub halt: Option<Halt>,
     pub total: u64,
-    /// It has sent a stream, and is now silent for much longer than ever in that stream.
+    /// It was sending periodically, and has now been silent for much longer than any recent gap.
     pub has_paused: bool,
     pub misses_deadline: bool,
-    /// The work from which its thread has not come back since the next message was due.
+    /// The work that has blocked its thread since before the next message was due.
     pub held_up_by: Option<DominantWork>,
-    /// Its messages are sensor data.
     pub is_sensor: bool,
 }
 
@@ -65,7 +64,7 @@ impl Published {
             SenderState::Halted(halt)
         } else if self.total == 0 {
             SenderState::NeverSent
-        } else if self.misses_deadline || self.has_paused && self.held_up_by.is_some() {
+        } else if self.misses_deadline || (self.has_paused && self.held_up_by.is_some()) {
             SenderState::Overdue
         } else if self.has_paused && self.is_sensor {
             SenderState::SensorOff
@@ -114,18 +113,17 @@ impl Counts {
 pub struct Stages {
     /// The senders that match.
     pub published: Vec<Published>,
-    /// How many senders do not match.
     pub unmatched: usize,
     pub halt: Option<Halt>,
     /// Since the reader was created, and during the measurement.
     pub total: Counts,
     pub recent: Counts,
-    /// For how long messages have waited without a take, if that is late, or they did at both measurements.
+    /// How long messages have waited without a take. `None` unless that is `LATE`, or both measurements saw a backlog.
     pub waited: Option<u64>,
     /// The time from publish to take.
     pub age: Option<u64>,
     pub handled: Option<Durations>,
-    /// The longest work from which the reader's threads have come back.
+    /// The duration of the longest completed work on the reader's threads.
     pub longest_work: u64,
     /// The time since the reader has skipped messages, and the longest time between two skips.
     pub since_skip: u64,
@@ -136,7 +134,6 @@ pub struct Stages {
     pub is_starved: bool,
     /// Its depth is 1.
     pub wants_only_newest: bool,
-    /// A sender sends in bursts.
     pub has_bursts: bool,
     /// A sender drops messages now, because shared memory is short.
     pub lacks_memory: bool,
@@ -170,7 +167,7 @@ pub enum ReaderState {
     RejectsAll,
     Unconfirmed,
     NothingYet,
-    /// The reader has skipped many messages, and none has come since.
+    /// The reader skipped many messages earlier, and no message has arrived during the measurement.
     SkippedEarlier,
     /// The reader gets all messages, but they wait for its thread.
     Late,
@@ -185,7 +182,7 @@ impl Stages {
         if let Some(halt) = self.halt {
             return ReaderState::Halted(halt);
         }
-        // A measurement may be shorter than a callback, or than the time between two stalls or bursts.
+        // A measurement can be shorter than a callback or the gap between stalls or bursts, so the totals count too.
         let has_skipped = self.total.is_many(self.total.skipped);
         let stall_period = if has_skipped { self.skip_period } else { 0 };
         if self.recent.taken == 0 && self.waited.is_some_and(|it| is_stuck(it, self.longest_work.max(stall_period))) {
@@ -193,13 +190,13 @@ impl Stages {
             let may_rest = (self.wants_only_newest || self.is_remote) && self.total.taken > 0 && !is_in_callback;
             return if may_rest { ReaderState::Resting } else { ReaderState::Stuck };
         }
-        if self.recent.is_many(self.recent.lost) || self.lacks_memory && self.recent.skipped + self.recent.lost > 0 {
+        if self.recent.is_many(self.recent.lost) || (self.lacks_memory && self.recent.skipped + self.recent.lost > 0) {
             return ReaderState::Losing;
         }
         let is_idle = self.recent.all() == 0;
-        let skips_again =
-            !is_stuck(self.since_skip, stall_period) || self.waited.is_some() || is_idle && self.has_bursts;
-        let skips_now = self.recent.is_many(self.recent.skipped) || has_skipped && skips_again;
+        let skipped_recently = !is_stuck(self.since_skip, stall_period);
+        let skips_again = skipped_recently || self.waited.is_some() || (is_idle && self.has_bursts);
+        let skips_now = self.recent.is_many(self.recent.skipped) || (has_skipped && skips_again);
         let falls_behind = self.waited.is_some() && self.age.is_some_and(|age| age >= STALE);
         if skips_now || falls_behind {
             return if self.wants_only_newest { ReaderState::TakesNewest } else { ReaderState::Slow };
@@ -263,7 +260,7 @@ pub struct Call {
     pub received: Option<u64>,
     /// The age of the oldest request after the newest response.
     pub unanswered_for: Option<u64>,
-    /// The last request is older than every service.
+    /// The last request was sent before any of the current services existed.
     pub was_too_early: bool,
     /// How long the service's callback takes.
     pub handled: Option<Durations>,
@@ -282,7 +279,7 @@ pub enum CallState {
     NoCall,
     /// An earlier server may have answered the last call.
     TooEarly,
-    /// No server has answered the last call, and none knows of it.
+    /// The last call is unanswered, and was made before the current server existed.
     Orphaned,
     Unanswered,
     /// A response waits, and the client has stopped taking them.

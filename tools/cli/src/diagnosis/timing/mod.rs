@@ -1,6 +1,8 @@
-//! Where the threads of a process spend their time, derived from their events.
+//! Where the threads of a process spend their time, derived from their logs of waits, takes and sends.
 //!
-//! `spans` finds the times in which each thread has worked, and [`Timing`] sums them up.
+//! `spans` turns each log into spans, in which the thread ran a callback or other work, and [`Timing`] answers queries
+//! about them. A span is open if its work is still running. It is exact if its end was observed; otherwise its length
+//! is an upper bound. A `slot` argument is the registry index by which events identify an endpoint.
 
 mod spans;
 
@@ -13,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What `/proc` shows of a thread.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ThreadState {
-    /// The thread has this ID.
+    /// The thread is alive, and has this ID.
     Runs(u32),
     Ended,
     /// Its process is not visible, as in another container.
@@ -21,11 +23,10 @@ pub enum ThreadState {
     Unknown,
 }
 
-/// The events of one thread.
 #[derive(Clone, Debug, Default)]
 pub struct ThreadLog {
     pub state: ThreadState,
-    /// Events are missing between two runs.
+    /// Series of consecutive events. Between two series, events are missing.
     pub runs: Vec<Vec<Event>>,
     pub stall: Option<Stall>,
     pub starvation: Option<Starvation>,
@@ -61,7 +62,7 @@ impl ThreadLog {
         share_now || self.takes_turns_with(other) || other.takes_turns_with(self)
     }
 
-    /// Whether both threads have used one wait set, and this thread both before and after the other one.
+    /// Whether this thread used a wait set both before and after `other` used it, as the threads of a pool do.
     fn takes_turns_with(&self, other: &ThreadLog) -> bool {
         let times = |log: &ThreadLog, set| {
             Vec::from_iter(log.waits().filter(|wait| wait.subject == set && wait.time > 0).map(|wait| wait.time))
@@ -109,7 +110,7 @@ pub struct Load {
     pub waits_for_cpu: bool,
 }
 
-/// How a publisher's messages follow an input.
+/// The latency from a subscription's take to a publisher's next message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Response {
     /// The median time from the take to the publish, in ns.
@@ -122,7 +123,7 @@ struct Thread {
     id: Option<u32>,
     has_ended: bool,
     waiting: Waiting,
-    /// The first of the threads that take turns with this one.
+    /// Identifies the thread's executor, by the lower index of this thread and its first peer in the pool.
     executor: usize,
     spans: Vec<Span>,
     sends: Vec<Event>,
@@ -146,7 +147,8 @@ impl Thread {
         self.spans.iter().any(|span| span.work == Work::Callback(slot))
     }
 
-    /// The spans in which the thread has worked, or may have. A thread of a pool also leaves its wait to be idle.
+    /// The spans in which the thread has worked, or may have. Inexact `Other` spans of a pool thread are excluded,
+    /// because such a thread also idles outside the wait set.
     fn work(&self) -> impl Iterator<Item = &Span> {
         self.spans.iter().filter(|span| span.is_exact || span.work != Work::Other || self.waiting != Waiting::InTurns)
     }
@@ -205,7 +207,7 @@ impl Timing {
                 starved_run_time: None,
             };
             for (number, run) in log.runs.iter().enumerate() {
-                // Of a thread that has ended, the last work has no end.
+                // Only the last run of a live thread extends to the present.
                 let end = (number + 1 == log.runs.len() && log.state != ThreadState::Ended).then_some(now);
                 let mut times = run.iter().map(|event| event.time).filter(|time| *time > 0);
                 let first = times.next().unwrap_or(now);
@@ -216,19 +218,19 @@ impl Timing {
             if let Some(span) = thread.spans.last_mut().filter(|span| span.is_open) {
                 span.is_exact &= log.state != ThreadState::Unknown;
             }
-            // A callback that mostly sleeps or waits for a device is slow with any CPU.
+            // Blame the CPU only if the thread was runnable for over half of its work, and not mostly asleep or in I/O.
             let worked: u64 = thread.work().map(|span| span.length_after(from)).sum();
             thread.starved_run_time = log.starvation.filter(|it| it.runnable > worked / 2).map(|it| it.ran);
             thread
         };
         let mut threads: Vec<Thread> = logs.iter().enumerate().map(thread).collect();
-        // A callback whose end was always seen has not ended yet.
-        let mut shows_end: BTreeMap<Work, bool> = BTreeMap::new();
+        // If every earlier end of a callback was observed, then its open span is really still running, and is exact.
+        let mut end_is_observable: BTreeMap<Work, bool> = BTreeMap::new();
         for span in threads.iter().flat_map(|thread| &thread.spans).filter(|span| !span.is_open) {
-            *shows_end.entry(span.work).or_insert(span.work != Work::Other) &= span.is_exact;
+            *end_is_observable.entry(span.work).or_insert(span.work != Work::Other) &= span.is_exact;
         }
         for span in threads.iter_mut().filter_map(|thread| thread.spans.last_mut()).filter(|span| span.is_open) {
-            span.is_exact |= shows_end.get(&span.work) == Some(&true);
+            span.is_exact |= end_is_observable.get(&span.work) == Some(&true);
         }
         Timing { threads, from }
     }
@@ -255,7 +257,7 @@ impl Timing {
         Some(Durations { longest: *lengths.iter().max()?, median: median(lengths)?, is_exact })
     }
 
-    /// The longest time for which the threads of a reader are known to have worked, and then come back.
+    /// The duration of the longest completed work on a reader's threads.
     pub fn longest_work(&self, slot: u16) -> u64 {
         let spans = self.threads_of(slot).flat_map(|thread| &thread.spans);
         spans.filter(|span| !span.is_open).map(Span::length).max().unwrap_or(0)
@@ -292,7 +294,6 @@ impl Timing {
         callbacks.filter(is_around).map(|span| span.work).collect()
     }
 
-    /// The thread that has last sent with this endpoint.
     fn thread_of_sender(&self, slot: u16) -> Option<&Thread> {
         let last_sends = self.threads.iter().filter_map(|thread| Some((thread.send_times(slot).next_back()?, thread)));
         last_sends.max_by_key(|(time, _)| *time).map(|(_, thread)| thread)
@@ -307,7 +308,7 @@ impl Timing {
         times
     }
 
-    /// How long a round takes, if the thread of a publisher sends in each round, and never waits between two.
+    /// The duration of one loop iteration, if a publisher's thread publishes in each and never blocks in between.
     pub fn round_without_wait(&self, slot: u16) -> Option<Durations> {
         let thread = self.thread_of_sender(slot)?;
         if thread.waiting != Waiting::Alone || thread.last_wait > self.from {
@@ -326,12 +327,11 @@ impl Timing {
         Some(Durations { longest: *lengths.iter().max()?, median: median(lengths)?, is_exact })
     }
 
-    /// The median time between the last messages of a publisher.
     pub fn usual_gap(&self, slot: u16) -> Option<u64> {
         median(self.send_times(slot).windows(2).map(|pair| pair[0] - pair[1]).collect())
     }
 
-    /// The last stall of a publisher's thread. A thread of a pool may have been idle instead.
+    /// The last stall of a publisher's thread. `None` for a pool thread, whose stall may have been idle time.
     pub fn stall(&self, slot: u16) -> Option<Stall> {
         self.thread_of_sender(slot).filter(|thread| thread.waiting == Waiting::Alone)?.stall
     }
@@ -356,8 +356,7 @@ impl Timing {
         threads.peek().is_some() && threads.all(|thread| thread.spans.last().is_some_and(is_sending))
     }
 
-    /// The work from which the thread that has last sent with this endpoint has not come back, unless that work has
-    /// sent a stream by itself.
+    /// The still-running work that blocks a publisher's thread. `None` if that work itself publishes repeatedly.
     pub fn holding_up(&self, slot: u16) -> Option<DominantWork> {
         let thread = self.thread_of_sender(slot)?;
         let span = thread.spans.last().filter(|span| span.is_open && span.is_exact)?;
@@ -387,7 +386,8 @@ impl Timing {
         loads
     }
 
-    /// How most of a publisher's recent messages have followed the takes of a subscription.
+    /// The latency from the takes of `input` to the publisher's recent messages. Messages from inside and outside the
+    /// callback are grouped separately, and the larger group is used.
     pub fn response(&self, slot: u16, input: u16) -> Option<Response> {
         let mut takes: Vec<&Span> = self.spans().filter(|span| span.work == Work::Callback(input)).collect();
         takes.sort_by_key(|span| span.begin);

@@ -1,5 +1,6 @@
-//! Turns the events of a thread into the spans of time in which it has worked. This is the only code that knows how
-//! executors behave:
+//! Turns the events of a thread into the spans of time in which it has worked. Executors do not log the end of a
+//! callback, so it is inferred from the next event. A round is a take or wait, with the events up to the next one. This
+//! is the only code that knows how executors behave:
 //!
 //! | executor | the callback that follows a take ends | tried with |
 //! |---|---|---|
@@ -11,7 +12,6 @@
 
 use shoal_shm::timeline::{Event, Step};
 
-/// What a thread works on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
     /// The callback of the endpoint in the slot with this index.
@@ -39,7 +39,7 @@ pub struct Span {
     pub end: u64,
     /// False: the work may have ended earlier.
     pub is_exact: bool,
-    /// The thread has not come back yet, and `end` is the time of the measurement.
+    /// The work is still running, and `end` is the time of the measurement.
     pub is_open: bool,
     /// What the thread has sent in this time.
     pub sends: Vec<Event>,
@@ -50,7 +50,6 @@ impl Span {
         self.end.saturating_sub(self.begin)
     }
 
-    /// How much of the span is after `from`.
     pub fn length_after(&self, from: u64) -> u64 {
         self.end.saturating_sub(self.begin.max(from))
     }
@@ -62,13 +61,14 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
     let mut has_other_work = false;
     let mut spans = Vec::new();
     let mut position = 0;
-    // A thread whose timers are always due has the same events as a loop that sleeps between its polls.
+    // A thread that mostly polls may sleep between polls. Its events look the same as with always-due timers.
     let count = |steps: &[Step]| events.iter().filter(|event| steps.contains(&event.step)).count();
     let mostly_polls = count(&[Step::Poll]) > 3 * count(&[Step::Wait, Step::Find]);
     for round in events.chunk_by(|_, next| !opens_round(next)) {
         position += round.len();
         let next = events[position..].iter().find(|event| event.step.has_time()).map(|event| event.time);
         let Some(end) = next.or(now) else { break };
+        // `Both` marks a wait that also found a waitable, whose work follows the last take.
         if round[0].step != Step::Take {
             has_other_work = round.iter().any(|event| event.step == Step::Both);
         }
@@ -82,12 +82,12 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
         };
         let next_step = events.get(position).map(|next| next.step);
         let may_sleep = mostly_polls && next_step.is_none_or(|step| step == Step::Poll);
-        // A loop around rclpy's executor can sleep only after the last callback of a round.
-        let (end, next, may_sleep, tail) = match steps.last().filter(|_| may_sleep && ends_with_callback(steps)) {
-            Some(last) => {
+        // rclpy marks the end of its last callback, and a sleep can only come after it. Split off that tail as inexact.
+        let (end, next, may_sleep, tail) = match steps.last() {
+            Some(last) if may_sleep && ends_with_callback(steps) => {
                 (last.time, Some(last.time), false, Some(span(Work::Other, &[*last], end, false, next.is_none())))
             }
-            None => (end, next, may_sleep, None),
+            _ => (end, next, may_sleep, None),
         };
         let is_busy = waiting == Waiting::Alone && !may_sleep && (next.is_some() || next_step.is_none());
         let hides_end = has_other_work && next_step != Some(Step::Take);

@@ -67,7 +67,7 @@ pub struct SenderTraffic {
 pub struct ReceiverTraffic {
     pub node: String,
     pub context: u64,
-    /// The rate of all matching senders together.
+    /// The total rate of all matching senders.
     pub sent_per_second: f64,
     pub taken_per_second: f64,
     pub missed_per_second: f64,
@@ -80,14 +80,12 @@ pub struct ReceiverTraffic {
     pub problem: Option<Finding>,
 }
 
-/// A context and its process.
 #[derive(Clone, Debug, Default)]
 pub struct ContextTraffic {
     pub id: u64,
     pub pid: u32,
-    /// The full names of the context's nodes.
     pub nodes: Vec<String>,
-    /// Those of the `nodes` that do not run in this process, which is their bridge.
+    /// The `nodes` that are remote, if this process is a bridge.
     pub remote_nodes: BTreeSet<String>,
     /// The bytes of shared memory.
     pub memory: u64,
@@ -205,15 +203,16 @@ fn stamp_age(end: Endpoint<'_>) -> Option<i64> {
 fn receiver<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> ReceiverTraffic {
     let (pairing, received) = (topic.pairing(end), end.received());
     let sent_per_second = pairing.sent_per_second();
+    let is_age_current = received.taken > 0 || (sent_per_second > 0.0 && !received.has_backlog);
     ReceiverTraffic {
         node: end.node(),
         context: end.detail.ctx_id,
         sent_per_second,
         taken_per_second: pairing.taken_per_second(),
         missed_per_second: f64::from(received.missed) / end.domain.seconds(),
-        age: received.age.filter(|_| received.taken > 0 || sent_per_second > 0.0 && !received.has_backlog),
+        age: if is_age_current { received.age } else { None },
         callback: end.callback(),
-        lag: pairing.lag().filter(|_| topic.kind == TopicKind::Topic),
+        lag: if topic.kind == TopicKind::Topic { pairing.lag() } else { None },
         problem: topic.reader_findings(&pairing, false).into_iter().find(|finding| finding.level == Level::Wrong),
     }
 }

@@ -1,4 +1,7 @@
 //! Assigns a column to each shape, so that messages run from left to right and all columns are about equally full.
+//!
+//! `Columns::of` breaks cycles and sorts the shapes topologically. If that is too wide, `Columns::folded` puts the
+//! nodes (`Style::Spread`) into a few columns, called stages, with their topics (`Style::Joined`) in between.
 
 use super::{Arrow, Side, Sketch, Style, HEIGHT};
 use std::collections::BTreeSet;
@@ -12,7 +15,7 @@ const COLUMN_WIDTH: f64 = 230.0;
 /// The desired ratio of width to height of a drawing.
 pub const RATIO: f64 = 1.7;
 
-/// The column of the first stage. A topic and its reference may be on its left.
+/// The column of the first stage. It leaves room on its left for a topic and the topic's text label (`Style::Close`).
 const FIRST_STAGE: usize = 2;
 
 pub struct Columns {
@@ -25,7 +28,7 @@ pub struct Columns {
 impl Columns {
     pub fn of(sketch: &Sketch) -> Columns {
         let n = sketch.shapes.len();
-        let mut columns = Columns { column: vec![0; n], is_backwards: cycles(sketch) };
+        let mut columns = Columns { column: vec![0; n], is_backwards: back_edges(sketch) };
         let (mut before, mut after) = (vec![Vec::new(); n], vec![Vec::new(); n]);
         for i in 0..sketch.arrows.len() {
             let (left, right) = columns.ends(sketch, i);
@@ -33,15 +36,15 @@ impl Columns {
             before[right].push(left);
         }
         // Each shape is placed to the right of all shapes that have an arrow to it.
-        let mut missing: Vec<usize> = before.iter().map(Vec::len).collect();
-        let mut order: Vec<usize> = (0..n).filter(|&i| missing[i] == 0).collect();
+        let mut unplaced_inputs: Vec<usize> = before.iter().map(Vec::len).collect();
+        let mut order: Vec<usize> = (0..n).filter(|&i| unplaced_inputs[i] == 0).collect();
         let mut next = 0;
         while let Some(&left) = order.get(next) {
             next += 1;
             for &right in &after[left] {
                 columns.column[right] = columns.column[right].max(columns.column[left] + 1);
-                missing[right] -= 1;
-                if missing[right] == 0 {
+                unplaced_inputs[right] -= 1;
+                if unplaced_inputs[right] == 0 {
                     order.push(right);
                 }
             }
@@ -66,22 +69,22 @@ impl Columns {
         }
     }
 
-    /// Moves each unconnected part of the drawing to the columns with the most room.
+    /// Shifts each connected component to the columns with the most room.
     pub fn fill(&mut self, sketch: &Sketch, heights: &[f64]) {
-        let parts = parts(sketch);
+        let components = components(sketch);
         let total: f64 = heights.iter().map(|height| height + GAP).sum();
         let deepest = self.column.iter().max().map_or(1, |last| last + 1);
         let count = deepest.max((RATIO * total / COLUMN_WIDTH).sqrt().round() as usize);
         let mut filled = vec![0.0; count];
-        for part in parts {
+        for part in components {
             let first = part.iter().map(|&i| self.column[i]).min().unwrap_or(0);
             let mut own = vec![0.0; count];
             for &i in &part {
                 own[self.column[i] - first] += heights[i] + GAP;
             }
             let span = own.iter().rposition(|&height| height > 0.0).map_or(1, |last| last + 1);
-            let fullest = |shift: usize| (0..span).map(|i| filled[i + shift] + own[i]).fold(0.0, f64::max);
-            let shift = (0..=count - span).min_by(|&a, &b| fullest(a).total_cmp(&fullest(b))).unwrap_or(0);
+            let peak_height = |shift: usize| (0..span).map(|i| filled[i + shift] + own[i]).fold(0.0, f64::max);
+            let shift = (0..=count - span).min_by(|&a, &b| peak_height(a).total_cmp(&peak_height(b))).unwrap_or(0);
             for i in 0..span {
                 filled[i + shift] += own[i];
             }
@@ -91,8 +94,7 @@ impl Columns {
         }
     }
 
-    /// Folds a drawing that is too wide. The nodes are sorted from sensors to actuators, and divided in that order into
-    /// at most this many stages. Each stage is a column, and the topics are in the columns between the stages. A
+    /// Sorts the nodes from sensors to actuators, and divides them in that order into at most `stages` stages. A
     /// message between two nodes of one stage goes to its topic and comes back.
     pub fn folded(&self, sketch: &Sketch, stages: usize) -> Columns {
         let is = |shape: usize, style| sketch.shapes[shape].style == style;
@@ -111,7 +113,7 @@ impl Columns {
             let out = sketch.arrows.iter().filter(|arrow| arrow.from == topic && is(arrow.to, Style::Spread));
             let senders: Vec<usize> = into.map(|arrow| column[arrow.from]).collect();
             let readers: Vec<usize> = out.map(|arrow| column[arrow.to]).collect();
-            column[topic] = between(&senders, &readers, last_stage);
+            column[topic] = topic_column(&senders, &readers, last_stage);
         }
         for arrow in &sketch.arrows {
             if is(arrow.from, Style::Close) {
@@ -120,6 +122,7 @@ impl Columns {
                 column[arrow.to] = column[arrow.from] + 1;
             }
         }
+        // Renumber the columns, to remove the empty ones.
         let used: BTreeSet<usize> = column.iter().copied().collect();
         Columns {
             is_backwards: sketch.arrows.iter().map(|arrow| column[arrow.to] < column[arrow.from]).collect(),
@@ -129,7 +132,7 @@ impl Columns {
 }
 
 /// The number of columns that gives a drawing of this many shapes the desired proportions.
-pub fn fitting(shapes: usize) -> usize {
+pub fn ideal_columns(shapes: usize) -> usize {
     ((RATIO * shapes as f64 * (HEIGHT + GAP) / COLUMN_WIDTH).sqrt().round() as usize).max(6)
 }
 
@@ -139,21 +142,21 @@ fn is_feedback(sketch: &Sketch, arrow: &Arrow) -> bool {
         return false;
     }
     let mut is_reached = vec![false; sketch.shapes.len()];
-    let mut open = vec![arrow.to];
-    while let Some(at) = open.pop() {
+    let mut stack = vec![arrow.to];
+    while let Some(at) = stack.pop() {
         if !is_reached[at] {
             is_reached[at] = true;
-            open.extend(sketch.arrows.iter().filter(|next| next.from == at).map(|next| next.to));
+            stack.extend(sketch.arrows.iter().filter(|next| next.from == at).map(|next| next.to));
         }
     }
     is_reached[arrow.from]
 }
 
-/// Which arrows close a cycle: the feedback, and those that a depth-first search finds among the others.
-fn cycles(sketch: &Sketch) -> Vec<bool> {
+/// Marks the arrows to reverse so that no cycle remains: feedback, and the back edges of a depth-first search.
+fn back_edges(sketch: &Sketch) -> Vec<bool> {
     #[derive(Clone, Copy, PartialEq)]
     enum Visit {
-        Not,
+        New,
         OnPath,
         Done,
     }
@@ -165,26 +168,26 @@ fn cycles(sketch: &Sketch) -> Vec<bool> {
         next[arrow.from].push((arrow.to, i));
         has_source[arrow.to] = true;
     }
-    let mut seen = vec![Visit::Not; n];
+    let mut visits = vec![Visit::New; n];
     // Start at sensors and at shapes without incoming arrows, so that a cycle is cut as far from them as possible.
     let mut starts: Vec<usize> = (0..n).collect();
     starts.sort_by_key(|&i| (sketch.shapes[i].side, has_source[i]));
     for start in starts {
-        if seen[start] != Visit::Not {
+        if visits[start] != Visit::New {
             continue;
         }
-        seen[start] = Visit::OnPath;
+        visits[start] = Visit::OnPath;
         let mut stack = vec![(start, 0)];
         while let Some((at, i)) = stack.pop() {
             let Some(&(to, arrow)) = next[at].get(i) else {
-                seen[at] = Visit::Done;
+                visits[at] = Visit::Done;
                 continue;
             };
             stack.push((at, i + 1));
-            match seen[to] {
+            match visits[to] {
                 Visit::OnPath => closes[arrow] = true,
-                Visit::Not => {
-                    seen[to] = Visit::OnPath;
+                Visit::New => {
+                    visits[to] = Visit::OnPath;
                     stack.push((to, 0));
                 }
                 Visit::Done => {}
@@ -195,7 +198,7 @@ fn cycles(sketch: &Sketch) -> Vec<bool> {
 }
 
 /// The connected components of the sketch, the largest first.
-fn parts(sketch: &Sketch) -> Vec<Vec<usize>> {
+fn components(sketch: &Sketch) -> Vec<Vec<usize>> {
     let n = sketch.shapes.len();
     let mut neighbours: Vec<Vec<usize>> = vec![Vec::new(); n];
     for arrow in &sketch.arrows {
@@ -203,25 +206,31 @@ fn parts(sketch: &Sketch) -> Vec<Vec<usize>> {
         neighbours[arrow.to].push(arrow.from);
     }
     let mut is_known = vec![false; n];
-    let mut parts = Vec::new();
+    let mut components = Vec::new();
     for start in 0..n {
-        if std::mem::replace(&mut is_known[start], true) {
+        if is_known[start] {
             continue;
         }
+        is_known[start] = true;
         let mut part = vec![start];
         let mut next = 0;
         while let Some(&at) = part.get(next) {
             next += 1;
-            part.extend(neighbours[at].iter().filter(|&&to| !std::mem::replace(&mut is_known[to], true)));
+            for &to in &neighbours[at] {
+                if !is_known[to] {
+                    is_known[to] = true;
+                    part.push(to);
+                }
+            }
         }
-        parts.push(part);
+        components.push(part);
     }
-    parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
-    parts
+    components.sort_by_key(|part| std::cmp::Reverse(part.len()));
+    components
 }
 
 /// The column of a topic whose nodes are in these columns: next to its first sender, on the side of its readers.
-fn between(senders: &[usize], readers: &[usize], last_stage: usize) -> usize {
+fn topic_column(senders: &[usize], readers: &[usize], last_stage: usize) -> usize {
     let Some(&first) = senders.iter().min().or(readers.iter().min()) else { return FIRST_STAGE + 1 };
     let leads_back = readers.iter().max().is_some_and(|&last| last < first);
     if first > FIRST_STAGE && (leads_back || senders.is_empty() || first == last_stage) {

@@ -1,10 +1,10 @@
-//! Cells of shapes and of passing arrows, and the links between the cells of neighbouring columns.
+//! The layered graph of the layout. Each shape is a cell, and a long arrow gets a dummy cell in each column that it
+//! passes. Links therefore connect only the cells of neighbouring columns.
 
 use super::columns::Columns;
 use super::{Sketch, Style};
 use std::collections::HashMap;
 
-/// The height of a cell in which arrows pass.
 const ARROW_CELL_HEIGHT: f64 = 2.0;
 
 /// A shape, or a place where arrows pass a column.
@@ -46,13 +46,14 @@ impl Grid {
         let mut grid =
             Grid { cells: Vec::new(), links: Vec::new(), columns: vec![Vec::new(); count], routes: Vec::new() };
         for (&column, &height) in columns.column.iter().zip(heights) {
-            grid.cell(column, height, true);
+            grid.add_cell(column, height, true);
         }
         // Arrows of one topic and one direction share their cells for as long as possible.
-        let mut shared = HashMap::new();
-        let mut known = HashMap::new();
+        let mut dummy_cells = HashMap::new();
+        let mut links_by_ends = HashMap::new();
         for i in 0..sketch.arrows.len() {
-            let ((left, right), back) = (columns.ends(sketch, i), columns.is_backwards[i]);
+            let ((left, right), is_backwards) = (columns.ends(sketch, i), columns.is_backwards[i]);
+            // The hub is the arrow's topic, that is, the end that is not a node.
             let hub = if sketch.shapes[left].style == Style::Spread { right } else { left };
             let mut at = left;
             let mut route = Vec::new();
@@ -60,11 +61,11 @@ impl Grid {
                 let next = if column == columns.column[right] {
                     right
                 } else {
-                    *shared
-                        .entry((hub, hub == left, back, column))
-                        .or_insert_with(|| grid.cell(column, ARROW_CELL_HEIGHT, false))
+                    *dummy_cells
+                        .entry((hub, hub == left, is_backwards, column))
+                        .or_insert_with(|| grid.add_cell(column, ARROW_CELL_HEIGHT, false))
                 };
-                route.push(*known.entry((at, next, back)).or_insert_with(|| grid.link(at, next)));
+                route.push(*links_by_ends.entry((at, next, is_backwards)).or_insert_with(|| grid.link(at, next)));
                 at = next;
             }
             grid.routes.push(route);
@@ -72,7 +73,7 @@ impl Grid {
         grid
     }
 
-    fn cell(&mut self, column: usize, height: f64, is_shape: bool) -> usize {
+    fn add_cell(&mut self, column: usize, height: f64, is_shape: bool) -> usize {
         let (index, rank) = (self.cells.len(), self.columns[column].len());
         self.columns[column].push(index);
         self.cells.push(Cell { column, height, is_shape, left: Vec::new(), right: Vec::new(), rank, y: 0.0 });

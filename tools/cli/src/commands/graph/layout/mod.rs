@@ -13,7 +13,7 @@ mod rows;
 #[cfg(test)]
 mod tests;
 
-pub use columns::fitting;
+pub use columns::ideal_columns;
 pub use places::{Layout, Point, Rect, Route};
 
 /// The height in pixels of a shape that has at most one arrow on each side.

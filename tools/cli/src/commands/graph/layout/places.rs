@@ -1,4 +1,6 @@
-//! The last step of the layout: computes the widths of the columns and the routes of the arrows.
+//! Runs the steps of the layout, and then computes the pixel positions of the columns, shapes and arrows.
+//!
+//! A drawing that is too wide is folded: its nodes are grouped into a few columns, called stages.
 
 use super::columns::{Columns, RATIO};
 use super::grid::{Grid, Link};
@@ -8,14 +10,12 @@ use super::{Shape, Sketch, Style, HEIGHT, PITCH};
 const COLUMN_GAP: f64 = 40.0;
 /// The extra room next to a label in pixels, for a margin and for the tip of the arrow.
 const LABEL_MARGIN: f64 = 14.0;
-/// The height of a text without a box.
 const TEXT_HEIGHT: f64 = 8.0;
 /// A drawing is folded if it is wider than this many pixels, which fit a screen with their margins.
 const MAX_WIDTH: f64 = 1860.0;
 /// A folded drawing has at least a stage for the sensors, one for the actuators, and one between them.
 const MIN_STAGES: usize = 3;
 
-/// The position and size of a shape.
 #[derive(Copy, Clone, Debug, Default)]
 pub struct Rect {
     pub x: f64,
@@ -49,14 +49,14 @@ pub struct Layout {
 
 impl Layout {
     /// The width of the smallest screen that shows all of the layout.
-    fn screen(&self) -> f64 {
+    fn screen_width(&self) -> f64 {
         self.width.max(self.height * RATIO)
     }
 }
 
 /// The left edge of a column's shapes, their width, and the room for labels on both sides.
 #[derive(Copy, Clone, Default)]
-struct Strip {
+struct ColumnExtent {
     x: f64,
     width: f64,
     before: f64,
@@ -78,14 +78,14 @@ impl Sketch {
         columns.fill(self, &heights);
         let mut best = self.layout_in(&columns);
         let nodes = self.shapes.iter().filter(|shape| shape.style == Style::Spread).count();
-        // The stages that are tried have about twice as many nodes as there are stages.
-        let most = (nodes / 2).isqrt() + 1;
-        for stages in ((most - 1).max(MIN_STAGES)..=most.max(MIN_STAGES)).rev() {
+        // Aim at about twice as many nodes per stage as there are stages, and then try one stage less.
+        let max_stages = (nodes / 2).isqrt() + 1;
+        for stages in ((max_stages - 1).max(MIN_STAGES)..=max_stages.max(MIN_STAGES)).rev() {
             if best.width <= MAX_WIDTH {
                 break;
             }
             let folded = self.layout_in(&columns.folded(self, stages));
-            if folded.screen() < best.screen() {
+            if folded.screen_width() < best.screen_width() {
                 best = folded;
             }
         }
@@ -96,11 +96,11 @@ impl Sketch {
         let mut grid = Grid::of(self, columns, &self.heights(columns));
         grid.minimize_crossings();
         grid.assign_rows(self);
-        let strips = self.strips(&grid, columns);
-        let places: Vec<Rect> = (0..self.shapes.len()).map(|i| self.place(i, &grid, &strips)).collect();
+        let extents = self.extents(&grid, columns);
+        let places: Vec<Rect> = (0..self.shapes.len()).map(|i| self.place(i, &grid, &extents)).collect();
         let routes = grid.routes.iter().enumerate();
-        let routes = routes.map(|(i, links)| route(links, &grid, &strips, &places, columns.is_backwards[i])).collect();
-        let last = strips[strips.len() - 1];
+        let routes = routes.map(|(i, links)| route(links, &grid, &extents, &places, columns.is_backwards[i])).collect();
+        let last = extents[extents.len() - 1];
         Layout { width: last.x + last.width + last.after, height: grid.height(), places, routes }
     }
 
@@ -120,45 +120,45 @@ impl Sketch {
         self.shapes.iter().zip(&sides).map(height).collect()
     }
 
-    fn strips(&self, grid: &Grid, columns: &Columns) -> Vec<Strip> {
-        let mut strips = vec![Strip::default(); grid.columns.len()];
+    fn extents(&self, grid: &Grid, columns: &Columns) -> Vec<ColumnExtent> {
+        let mut extents = vec![ColumnExtent::default(); grid.columns.len()];
         for (shape, &column) in self.shapes.iter().zip(&columns.column) {
-            strips[column].width = strips[column].width.max(shape.width);
+            extents[column].width = extents[column].width.max(shape.width);
         }
         for (i, arrow) in self.arrows.iter().enumerate().filter(|(_, arrow)| arrow.label > 0.0) {
             let (left, right) = columns.ends(self, i);
             let room = match self.shapes[left].style {
-                Style::Spread => &mut strips[columns.column[left]].after,
-                Style::Joined | Style::Close => &mut strips[columns.column[right]].before,
+                Style::Spread => &mut extents[columns.column[left]].after,
+                Style::Joined | Style::Close => &mut extents[columns.column[right]].before,
             };
             *room = room.max(arrow.label + LABEL_MARGIN);
         }
         let mut x = 0.0;
-        for (i, strip) in strips.iter_mut().enumerate() {
-            strip.x = x + strip.before;
+        for (i, extent) in extents.iter_mut().enumerate() {
+            extent.x = x + extent.before;
             let turning = grid.columns[i].iter().filter(|&&cell| !grid.cells[cell].right.is_empty()).count();
-            x = strip.x + strip.width + strip.after + COLUMN_GAP + (2.0 * turning as f64).min(COLUMN_GAP);
+            x = extent.x + extent.width + extent.after + COLUMN_GAP + (2.0 * turning as f64).min(COLUMN_GAP);
         }
-        strips
+        extents
     }
 
-    fn place(&self, shape: usize, grid: &Grid, strips: &[Strip]) -> Rect {
+    fn place(&self, shape: usize, grid: &Grid, extents: &[ColumnExtent]) -> Rect {
         let (Shape { width, style, .. }, cell) = (self.shapes[shape], &grid.cells[shape]);
-        let strip = strips[cell.column];
-        let room = strip.width - width;
+        let extent = extents[cell.column];
+        let room = extent.width - width;
         let x = match (style, cell.left.is_empty(), cell.right.is_empty()) {
-            (Style::Close, true, false) => strip.x + room,
-            (Style::Close, false, true) => strip.x,
-            _ => strip.x + room / 2.0,
+            (Style::Close, true, false) => extent.x + room,
+            (Style::Close, false, true) => extent.x,
+            _ => extent.x + room / 2.0,
         };
         Rect { x, y: cell.y - cell.height / 2.0, width, height: cell.height }
     }
 }
 
-fn route(links: &[usize], grid: &Grid, strips: &[Strip], places: &[Rect], is_backwards: bool) -> Route {
+fn route(links: &[usize], grid: &Grid, extents: &[ColumnExtent], places: &[Rect], is_backwards: bool) -> Route {
     let turn = |link: &Link| {
         let (from, to) = (&grid.cells[link.from], &grid.cells[link.to]);
-        let (before, after) = (strips[from.column], strips[to.column]);
+        let (before, after) = (extents[from.column], extents[to.column]);
         let start = (before.x + before.width + before.after, from.y + link.leaves);
         (start, (after.x - after.before, to.y + link.arrives))
     };

@@ -5,12 +5,12 @@ use super::grid::{Cell, Grid};
 use super::{Sketch, Style, PITCH};
 use std::ops::Range;
 
-/// How often all cells are moved closer to their neighbours.
+/// The number of passes over all columns. Each moves the cells closer to their neighbours on one side.
 const SWEEPS: usize = 30;
-/// In this many last sweeps, each cell moves closer to its neighbours on both sides, and not on one side only.
+/// The number of passes at the end that use the neighbours on both sides.
 const FINAL_SWEEPS: usize = 4;
 
-/// How often unconnected parts are moved together. A part may be able to move only after another part has moved.
+/// The number of passes that move connected components together. One may be blocked until another has moved.
 const GATHER_PASSES: usize = 4;
 
 /// The vertical gap between a passing arrow and the next cell, in pixels.
@@ -20,12 +20,12 @@ const THIN_GAP: f64 = 9.0;
 /// ends then get worse positions.
 const LONG_ARROW_WEIGHT: f64 = 4.0;
 
-/// Straight links may make a drawing this many pixels high, which fit a screen below the heading.
+/// The height in pixels up to which a drawing may grow to straighten its links. It fits a screen below the heading.
 const MAX_HEIGHT: f64 = 860.0;
 
 impl Grid {
     pub fn assign_rows(&mut self, sketch: &Sketch) {
-        self.spread(sketch);
+        self.assign_attachment_points(sketch);
         let fullest = (0..self.columns.len()).map(|column| self.distances(column).iter().sum()).fold(0.0, f64::max);
         let spare = (MAX_HEIGHT - fullest).max(0.0) / 2.0;
         let room = -spare..fullest + spare;
@@ -45,7 +45,7 @@ impl Grid {
                 self.align(column, &room, is_forwards || is_last, !is_forwards || is_last);
             }
         }
-        self.gather();
+        self.gather_components();
         let top = self.cells.iter().map(|cell| cell.y - cell.height / 2.0).fold(f64::INFINITY, f64::min);
         for cell in &mut self.cells {
             cell.y -= top;
@@ -59,7 +59,7 @@ impl Grid {
 
     /// Gives each link its own attachment point on a shape with `Style::Spread`. The links have the same order as the
     /// cells at their other ends.
-    fn spread(&mut self, sketch: &Sketch) {
+    fn assign_attachment_points(&mut self, sketch: &Sketch) {
         for shape in (0..sketch.shapes.len()).filter(|&i| sketch.shapes[i].style == Style::Spread) {
             for is_left in [true, false] {
                 let cell = &self.cells[shape];
@@ -91,20 +91,21 @@ impl Grid {
     }
 
     /// Moves the cells of a column so that their links are as horizontal as possible. Their middles stay in `room`.
+    /// `by_left` and `by_right` select the links that count.
     fn align(&mut self, column: usize, room: &Range<f64>, by_left: bool, by_right: bool) {
         let targets: Vec<(f64, f64)> =
             self.columns[column].iter().map(|&cell| self.target(cell, by_left, by_right)).collect();
         let distances = self.distances(column);
         let total: f64 = distances.iter().sum();
         let mut above = 0.0;
-        for (rank, y) in placed(&targets, &distances).into_iter().enumerate() {
+        for (rank, y) in best_fit(&targets, &distances).into_iter().enumerate() {
             self.cells[self.columns[column][rank]].y = y.max(room.start + above).min(room.end - total + above);
             above += distances.get(rank).unwrap_or(&0.0);
         }
     }
 
     /// Moves the unconnected parts of the drawing towards the largest part, as far as there is room.
-    fn gather(&mut self) {
+    fn gather_components(&mut self) {
         let distances: Vec<Vec<f64>> = (0..self.columns.len()).map(|column| self.distances(column)).collect();
         let part_of = self.parts();
         let count = part_of.iter().max().map_or(0, |last| last + 1);
@@ -130,14 +131,16 @@ impl Grid {
         let mut part_of = vec![usize::MAX; self.cells.len()];
         let mut count = 0;
         for start in 0..self.cells.len() {
-            let mut open = vec![start];
-            while let Some(cell) = open.pop() {
+            let mut stack = vec![start];
+            while let Some(cell) = stack.pop() {
                 if part_of[cell] == usize::MAX {
                     part_of[cell] = count;
-                    open.extend(self.neighbours(cell, true).chain(self.neighbours(cell, false)));
+                    stack.extend(self.neighbours(cell, true).chain(self.neighbours(cell, false)));
                 }
             }
-            count += usize::from(part_of[start] == count);
+            if part_of[start] == count {
+                count += 1;
+            }
         }
         part_of
     }
@@ -163,21 +166,24 @@ impl Grid {
     /// The y coordinate at which the links of a cell would be horizontal, and the weight of that target.
     fn target(&self, index: usize, by_left: bool, by_right: bool) -> (f64, f64) {
         let cell = &self.cells[index];
-        let left = cell.left.iter().filter(|_| by_left).map(|&link| {
+        let left_links: &[usize] = if by_left { &cell.left } else { &[] };
+        let right_links: &[usize] = if by_right { &cell.right } else { &[] };
+        let left = left_links.iter().map(|&link| {
             let link = &self.links[link];
             (link.from, link.leaves - link.arrives)
         });
-        let right = cell.right.iter().filter(|_| by_right).map(|&link| {
+        let right = right_links.iter().map(|&link| {
             let link = &self.links[link];
             (link.to, link.arrives - link.leaves)
         });
         let (mut sum, mut weight) = (0.0, 0.0);
         for (other, offset) in left.chain(right) {
             let other = &self.cells[other];
-            let counts = if cell.is_shape || other.is_shape { 1.0 } else { LONG_ARROW_WEIGHT };
-            sum += counts * (other.y + offset);
-            weight += counts;
+            let link_weight = if cell.is_shape || other.is_shape { 1.0 } else { LONG_ARROW_WEIGHT };
+            sum += link_weight * (other.y + offset);
+            weight += link_weight;
         }
+        // A cell without links prefers to stay where it is, but yields easily to the others.
         if weight > 0.0 {
             (sum / weight, weight)
         } else {
@@ -189,7 +195,7 @@ impl Grid {
 /// The y coordinates that are closest to the weighted targets and keep at least the given distances.
 ///
 /// Cells whose targets are too close to each other form a group, which is placed at the mean of those targets.
-fn placed(targets: &[(f64, f64)], distances: &[f64]) -> Vec<f64> {
+fn best_fit(targets: &[(f64, f64)], distances: &[f64]) -> Vec<f64> {
     struct Group {
         sum: f64,
         weight: f64,
@@ -201,12 +207,12 @@ fn placed(targets: &[(f64, f64)], distances: &[f64]) -> Vec<f64> {
         }
     }
     // The offset of each cell from the first cell, if all cells are at their minimum distances.
-    let mut closest = vec![0.0; targets.len()];
+    let mut offsets = vec![0.0; targets.len()];
     for i in 1..targets.len() {
-        closest[i] = closest[i - 1] + distances[i - 1];
+        offsets[i] = offsets[i - 1] + distances[i - 1];
     }
     let mut groups: Vec<Group> = Vec::new();
-    for ((target, weight), offset) in targets.iter().zip(&closest) {
+    for ((target, weight), offset) in targets.iter().zip(&offsets) {
         let mut group = Group { sum: (target - offset) * weight, weight: *weight, size: 1 };
         while let Some(above) = groups.pop() {
             if above.mean() <= group.mean() {
@@ -220,17 +226,17 @@ fn placed(targets: &[(f64, f64)], distances: &[f64]) -> Vec<f64> {
         groups.push(group);
     }
     let means = groups.iter().flat_map(|group| std::iter::repeat_n(group.mean(), group.size));
-    means.zip(&closest).map(|(mean, offset)| mean + offset).collect()
+    means.zip(&offsets).map(|(mean, offset)| mean + offset).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::placed;
+    use super::best_fit;
 
     #[test]
     fn cells_are_at_their_targets_or_share_what_is_missing() {
-        assert_eq!(placed(&[(0.0, 1.0), (50.0, 1.0)], &[10.0]), [0.0, 50.0]);
-        assert_eq!(placed(&[(20.0, 1.0), (20.0, 1.0)], &[10.0]), [15.0, 25.0]);
-        assert_eq!(placed(&[(20.0, 3.0), (20.0, 1.0)], &[8.0]), [18.0, 26.0], "the weightier one moves less");
+        assert_eq!(best_fit(&[(0.0, 1.0), (50.0, 1.0)], &[10.0]), [0.0, 50.0]);
+        assert_eq!(best_fit(&[(20.0, 1.0), (20.0, 1.0)], &[10.0]), [15.0, 25.0]);
+        assert_eq!(best_fit(&[(20.0, 3.0), (20.0, 1.0)], &[8.0]), [18.0, 26.0], "the weightier one moves less");
     }
 }
