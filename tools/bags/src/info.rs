@@ -1,4 +1,5 @@
-//! Summarizes a bag from its indexes, for `shoal info`.
+//! Summarizes a bag for `shoal info`, from its indexes and `metadata.yaml` where possible. [`remarks`] applies the same
+//! comparison of the files with `metadata.yaml` to files that the caller has already read.
 
 use crate::check::contents::{Contents, Ending, TopicContents};
 use crate::check::{sqlite_outline, summarize};
@@ -48,6 +49,7 @@ impl Info {
         self.topics.iter().map(|topic| topic.messages).sum()
     }
 
+    /// Adds the summary of one file, with the changes that `metadata.yaml` makes to its topics.
     fn add(&mut self, file: Contents, listing: &Listing) {
         let path = file.path.display();
         self.has_open_file |= file.ending != Ending::Closed;
@@ -57,7 +59,7 @@ impl Info {
                 Some(fault) => self.faults.push(fault),
                 None => self.notes.push(format!("{path} was not closed; `shoal repair` closes it")),
             },
-            // An SQLite file without its end has that as a fault.
+            // A truncated SQLite file already has an entry in `faults`.
             Ending::Open { .. } | Ending::Closed => {}
         }
         self.faults.extend(file.faults.first().map(|fault| format!("{path} is damaged: {}", fault.what)));
@@ -102,8 +104,8 @@ impl Info {
         self.notes.push(note.into());
     }
 
-    /// SQLite can count the messages of a topic only by reading all rows. So the counts are those of `metadata.yaml`,
-    /// if the files have these topics and as many messages.
+    /// Summarizes an SQLite bag. SQLite can count the messages of a topic only by reading all rows, so the counts come
+    /// from `metadata.yaml`. `None`: the files are not databases, or their topics or total disagree with that file.
     fn with_databases(mut self, files: &[PathBuf], bag: &Bag) -> Option<Info> {
         let metadata = bag.metadata.as_ref()?;
         let mut messages = 0;
@@ -155,11 +157,11 @@ pub fn info(path: &Path) -> Result<Info> {
     if let Some(counted) = info.clone().with_databases(&files, &bag) {
         return Ok(counted);
     }
-    match metadata
-        .filter(|found| found.times().is_some() && info.faults.is_empty() && files.iter().all(|file| is_packed(file)))
-    {
-        Some(metadata) => info.add_described(metadata),
-        None => add_files(&mut info, &files, &bag)?,
+    // Counting the messages of compressed files would mean decompressing them completely.
+    let is_all_packed = || info.faults.is_empty() && files.iter().all(|file| is_packed(file));
+    match metadata {
+        Some(metadata) if metadata.times().is_some() && is_all_packed() => info.add_described(metadata),
+        _ => add_files(&mut info, &files, &bag)?,
     }
     Ok(info)
 }
@@ -167,7 +169,10 @@ pub fn info(path: &Path) -> Result<Info> {
 fn add_files(info: &mut Info, files: &[PathBuf], bag: &Bag) -> Result<()> {
     let (mut found, mut failures) = (Vec::new(), Vec::new());
     for file in files {
-        summarize(file).map_or_else(|error| failures.push(error), |contents| found.push(contents));
+        match summarize(file) {
+            Ok(contents) => found.push(contents),
+            Err(error) => failures.push(error),
+        }
     }
     info.faults.extend(bag.listing.counts.shortfall_of(found.iter(), bag.files().count()));
     for contents in found {
@@ -175,11 +180,14 @@ fn add_files(info: &mut Info, files: &[PathBuf], bag: &Bag) -> Result<()> {
     }
     info.faults.extend(failures.iter().map(ToString::to_string));
     let is_unreadable = failures.len() == files.len();
-    failures.into_iter().next().filter(|_| is_unreadable).map_or(Ok(()), Err)
+    match failures.into_iter().next() {
+        Some(error) if is_unreadable => Err(error),
+        _ => Ok(()),
+    }
 }
 
-/// What a reader of the bag at `path` gets other than the `contents` of its files, each as a sentence: what
-/// `metadata.yaml` changes, and what the recorder has lost.
+/// Explains where reading the bag at `path` differs from the `contents` of its files: one sentence for each change that
+/// `metadata.yaml` makes, and for each loss of the recorder.
 ///
 /// # Errors
 /// `path` is not a bag.

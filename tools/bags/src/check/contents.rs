@@ -30,7 +30,7 @@ pub struct Contents {
     pub faults: Vec<Fault>,
     /// How many faults there are.
     pub fault_count: u64,
-    /// Whether messages were found that have no checksum, so that a change of their bytes is no fault.
+    /// Whether some messages have no checksum, so that corruption of their bytes cannot be detected.
     pub lacks_checksums: bool,
     /// Whether chunks were found that have no message indexes. Some readers skip such chunks.
     pub lacks_indexes: bool,
@@ -104,7 +104,6 @@ impl Contents {
         self.ending == Ending::Closed && self.fault_count == 0
     }
 
-    /// Whether a repair would rewrite the file.
     pub(crate) fn needs_repair(&self) -> bool {
         !self.is_whole() || self.lacks_indexes
     }
@@ -132,7 +131,6 @@ impl Contents {
         }
     }
 
-    /// Replaces the list of faults.
     pub(crate) fn with(self, faults: Faults) -> Contents {
         Contents { faults: faults.first, fault_count: faults.count, ..self }
     }

@@ -1,4 +1,5 @@
-//! Checks single records of an MCAP file that may be corrupted: where they begin and end, and their checksums.
+//! Checks single records of an MCAP file that may be corrupted: where they begin and end, and their checksums. A record
+//! is *mislabelled* if the opcode or length in its header is wrong, but its fields identify it.
 //!
 //! A record gives its length twice: in its header, and through the lengths of its fields. In a file that is only
 //! truncated, the two agree. If they differ, bytes are corrupted, and the following records can still be found. A
@@ -15,13 +16,11 @@ use std::fs::File;
 use std::io::{Cursor, Read, Result, Take};
 use std::os::unix::fs::FileExt;
 
-/// Files are read in pieces of this size.
 pub(crate) const BUFFER_SIZE: usize = 1 << 16;
 
 /// A record that is longer than its fields is accepted if this many plausible records follow it.
 const CONFIRMING_RECORDS: u32 = 4;
 
-/// What was found at an offset of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Inspection {
     Record(Frame),
@@ -73,13 +72,15 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
         if is_agreed {
             return record(opcode, end, false);
         }
+        // The fields disagree with the header. If they fit another record type, the opcode is corrupted.
         let is_message = opcode == op::MESSAGE && end >= body + MESSAGE_FIELDS;
-        for kind in BY_FIELDS.into_iter().filter(|_| !is_message) {
-            if fields_end(file, kind, body, length)? == declared {
+        for kind in BY_FIELDS {
+            if !is_message && fields_end(file, kind, body, length)? == declared {
                 return record(kind, end, true);
             }
         }
         // A corrupted, larger length may point at another record by chance, and would hide all records in between.
+        // Prefer the end of the fields if a record certainly begins there.
         if let Some(fields) = fields.filter(|fields| *fields < end) {
             if surely_begins(file, fields, length)? {
                 return record(opcode, fields, true);
@@ -90,11 +91,13 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
             return record(opcode, end, false);
         }
     }
+    // The declared length leads nowhere, so try the end of the fields.
     if let Some(end) = fields.filter(|end| *end <= length) {
         if may_begin(file, end, length)? {
             return record(opcode, end, true);
         }
     }
+    // A record that extends past the end of the file is truncated if its lengths agree, or no record follows it.
     let is_long = declared.is_none_or(|end| end > length) && (opcode == op::MESSAGE || field_kinds(opcode).is_some());
     if is_long && (is_agreed || find(file, start + 1, length)? == length) {
         Ok(Inspection::Truncated(Some(opcode)))
@@ -158,7 +161,6 @@ pub(crate) fn find(file: &File, mut at: u64, length: u64) -> Result<u64> {
     Ok(length)
 }
 
-/// Whether all bytes from `at` up to `length` are zero.
 pub(crate) fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
     let mut buffer = vec![0; BUFFER_SIZE];
     while at < length {
@@ -172,7 +174,6 @@ pub(crate) fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
     Ok(true)
 }
 
-/// A file that is read once, from start to end.
 pub(crate) struct SequentialReader<'a> {
     file: &'a File,
     pub(crate) at: u64,
@@ -195,7 +196,6 @@ impl<'a> SequentialReader<'a> {
         Ok(())
     }
 
-    /// A reader for the bytes up to offset `end`.
     pub(crate) fn until(&mut self, end: u64) -> Take<&mut SequentialReader<'a>> {
         let size = end.saturating_sub(self.at);
         self.take(size)
@@ -269,7 +269,11 @@ fn has_right_checksum(file: &File, start: u64, end: u64) -> Result<bool> {
     if stored == [0; 4] {
         return Ok(true);
     }
+    Ok(checksum(file, start, end)? == u32::from_le_bytes(stored))
+}
+
+pub(super) fn checksum(file: &File, start: u64, end: u64) -> Result<u32> {
     let mut reader = SequentialReader::new(file, start);
     reader.skip_to(end)?;
-    Ok(reader.crc.finalize() == u32::from_le_bytes(stored))
+    Ok(reader.crc.finalize())
 }

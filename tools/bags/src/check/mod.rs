@@ -40,6 +40,7 @@ pub(crate) fn summarize(path: &Path) -> Result<Contents> {
     read(path, false)
 }
 
+/// With `is_thorough`, reads every message. Otherwise an index is enough.
 fn read(path: &Path, is_thorough: bool) -> Result<Contents> {
     let file = File::open(path).map_err(at("open", path))?;
     let found = file.metadata().map_err(at("read", path))?;
@@ -70,7 +71,8 @@ fn mcap_file(path: &Path, file: &File, bytes: u64, is_thorough: bool) -> Result<
 
 /// With `is_thorough`, SQLite also checks every page. SQLite reports no byte offsets, so faults have offset 0.
 fn sqlite(path: &Path, bytes: u64, is_thorough: bool) -> Result<Contents> {
-    let (database, mut faults) = (Database::open(path)?, Faults::default());
+    let database = Database::open(path)?;
+    let mut faults = Faults::default();
     let (index, failure) = database.count();
     let damage = if is_thorough { database.check() } else { Vec::new() };
     let cut = database.is_truncated.then(|| "it has lost its end, as in a short copy".to_owned());
@@ -91,7 +93,9 @@ pub(crate) fn sqlite_outline(path: &Path) -> Option<(Contents, u64)> {
 
 /// The journal format has no footer, so a journal file always counts as closed.
 fn journal(path: &Path, bytes: u64) -> Result<Contents> {
-    let (mut journal, mut index, mut problems) = (Journal::open(path)?, Index::default(), Vec::new());
+    let mut journal = Journal::open(path)?;
+    let mut index = Index::default();
+    let mut problems = Vec::new();
     journal.descriptions().into_iter().try_for_each(|record| index.describe(record)).map_err(at("read", path))?;
     while let Some((header, _)) = journal.next_whole(&mut problems).map_err(at("read", path))? {
         index.count_one(header.channel_id, header.log_time);
@@ -130,7 +134,7 @@ fn compressed_mcap(path: &Path, file: &File, packing: FileCompression, bytes: u6
     Ok(Contents { ending, lacks_checksums, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
 
-/// Judges by the first chunk, because writers give a checksum to all chunks or to none.
+/// Checks only the first chunk, because writers give a checksum either to all chunks or to none.
 fn chunks_have_checksums(file: &File, packing: FileCompression) -> io::Result<bool> {
     let mut records = unpacked(file, packing)?;
     let mut skipped = mcap::MAGIC.len() as u64;

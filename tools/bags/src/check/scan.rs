@@ -6,7 +6,7 @@ use super::contents::{Contents, Ending, Faults};
 use super::frame::{self, Auxiliary, Inspection, SequentialReader, BUFFER_SIZE};
 use super::summary::{self, Closing};
 use crate::file::frame::{chunk_header, Frame};
-use crate::file::index::Index;
+use crate::file::index::{span, Index};
 use crate::file::items::{check_size, Item, Items, TOO_LARGE};
 use crate::file::records::{self, HEAD, MESSAGE_FIELDS, PRIVATE};
 use mcap::records::{op, ChunkHeader, ChunkIndex, Header, MessageHeader, Record};
@@ -46,7 +46,6 @@ struct OpenChunk {
     offsets: BTreeMap<u16, u64>,
 }
 
-/// The state of a scan through one file.
 pub(crate) struct Scan<'a> {
     file: &'a File,
     pub(crate) length: u64,
@@ -61,7 +60,7 @@ pub(crate) struct Scan<'a> {
     /// A chunk has messages, but its writer has added no message indexes.
     pub(crate) lacks_indexes: bool,
     pub(crate) faults: Faults,
-    /// Whether the file has its closing part.
+    /// Whether the file has its closing part: the data end record, the summary and the footer.
     pub(crate) is_closed: bool,
     /// The offset at which the complete records end. `None` until the scan has finished.
     pub(crate) end: Option<u64>,
@@ -102,7 +101,6 @@ impl<'a> Scan<'a> {
         Ok(Some(scan))
     }
 
-    /// The next section of the file.
     pub(crate) fn next(&mut self) -> Result<Option<Section>> {
         while self.sections.is_empty() && self.end.is_none() {
             self.step()?;
@@ -124,12 +122,13 @@ impl<'a> Scan<'a> {
 
     /// Reads the magic bytes and the header record. Returns true if at least one of the two is intact.
     fn begin(&mut self) -> Result<bool> {
-        let (mut magic, start) = ([0; mcap::MAGIC.len()], mcap::MAGIC.len() as u64);
+        let mut magic = [0; mcap::MAGIC.len()];
+        let start = magic.len() as u64;
         if self.length < start {
             return Ok(false);
         }
         self.file.read_exact_at(&mut magic, 0)?;
-        let is_named = magic == mcap::MAGIC;
+        let has_magic = magic == mcap::MAGIC;
         let found = match frame::inspect(self.file, start, self.length)? {
             Inspection::Record(frame) => Some((frame, Frame { opcode: op::HEADER, ..frame }.parse(self.file)?)),
             Inspection::Truncated(_) => return Ok(false),
@@ -137,19 +136,18 @@ impl<'a> Scan<'a> {
         };
         self.source.skip_to(start)?;
         match found {
-            Some((frame, Some(Record::Header(header)))) if is_named || frame.opcode == op::HEADER => {
+            Some((frame, Some(Record::Header(header)))) if has_magic || frame.opcode == op::HEADER => {
                 self.header = header;
                 self.source.skip_to(frame.end)?;
-                if !is_named || frame.opcode != op::HEADER || frame.is_mislabelled {
+                if !has_magic || frame.opcode != op::HEADER || frame.is_mislabelled {
                     self.faults.add(0, "the first bytes are not those of an MCAP file");
                 }
                 Ok(true)
             }
-            _ => Ok(is_named),
+            _ => Ok(has_magic),
         }
     }
 
-    /// Reads the next record.
     fn step(&mut self) -> Result<()> {
         let at = self.source.at;
         let found = frame::inspect(self.file, at, self.length)?;
@@ -221,7 +219,8 @@ impl<'a> Scan<'a> {
         };
         self.source.skip_to(data)?;
         let declared = data.saturating_add(header.compressed_size);
-        let (data, is_wrong) = (data..declared.min(frame.end), frame.is_mislabelled || declared > frame.end);
+        let data = data..declared.min(frame.end);
+        let is_wrong = frame.is_mislabelled || declared > frame.end;
         let mut stats = ChunkStats::default();
         let fault = match self.read_messages(&header, data.end, &mut stats) {
             Ok((0, Ok(()))) => is_wrong.then_some(ChunkFault::WrongLength),
@@ -237,8 +236,8 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Adds the messages of a chunk to `stats`, up to offset `end`. Returns how many other messages have no known
-    /// topic, and whether the size and the checksum of the chunk are right.
+    /// Adds the messages of a chunk to `stats`, up to offset `end`. Returns how many messages were skipped because
+    /// their topic is unknown, and the result of checking the chunk's size and checksum.
     fn read_messages(&mut self, header: &ChunkHeader, end: u64, stats: &mut ChunkStats) -> Result<(u64, Result<()>)> {
         let mut items = Items::new(&header.compression, self.source.until(end), 0)?;
         let mut unknown = 0;
@@ -386,7 +385,6 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// What is wrong with a chunk.
 enum ChunkFault {
     /// Bytes have changed, and may be those of any message.
     Corrupted(String),
@@ -419,7 +417,6 @@ impl MessagePositions {
     }
 }
 
-/// The counts and the time range of a chunk's messages.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ChunkStats {
     pub(crate) positions: MessagePositions,
@@ -430,8 +427,7 @@ pub(crate) struct ChunkStats {
 impl ChunkStats {
     pub(crate) fn add(&mut self, message: &MessageHeader, at: u64) {
         self.positions.add(message.channel_id, message.log_time, at);
-        let (first, last) = self.times.unwrap_or((message.log_time, message.log_time));
-        self.times = Some((first.min(message.log_time), last.max(message.log_time)));
+        self.times = span(self.times, Some((message.log_time, message.log_time)));
     }
 }
 

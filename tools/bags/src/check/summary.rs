@@ -1,7 +1,7 @@
 //! Reads and checks the closing part of an MCAP file: the data end record, the summary and the footer.
 
 use super::contents::Faults;
-use super::frame::{self, Inspection, SequentialReader};
+use super::frame::{self, checksum, Inspection};
 use crate::file::frame::{head, Frame};
 use crate::file::index::Index;
 use crate::file::records::{field_kinds, HEAD};
@@ -39,7 +39,6 @@ pub(crate) fn read(file: &File) -> Result<Option<Index>> {
     Ok(is_counted.then_some(index))
 }
 
-/// The result of checking the closing part of a file.
 pub(crate) enum Closing {
     /// The closing part is complete, and ends at this offset.
     Complete(u64),
@@ -52,7 +51,8 @@ pub(crate) enum Closing {
 /// Checks the closing part, which begins at offset `start`. `data` is the checksum of all bytes before `start`, and
 /// `messages` is the number of messages that the scan has counted.
 pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, faults: &mut Faults) -> Result<Closing> {
-    let (length, mut at, mut summary) = (file.metadata()?.len(), start, start);
+    let length = file.metadata()?.len();
+    let (mut at, mut summary) = (start, start);
     loop {
         let frame = match frame::inspect(file, at, length)? {
             Inspection::Record(frame) => frame,
@@ -66,6 +66,7 @@ pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, fault
         match (frame.opcode, frame.parse(file)?) {
             (op::DATA_END, Some(Record::DataEnd(end))) if at == start => {
                 summary = frame.end;
+                // A checksum of 0 means that the writer did not compute one.
                 if ![0, data.clone().finalize()].contains(&end.data_section_crc) {
                     faults.add(at, "the checksum of everything before is wrong, so some bytes have changed");
                 }
@@ -110,12 +111,6 @@ fn end(file: &File, at: u64, length: u64, faults: &mut Faults) -> Result<Closing
         faults.add(at, "the last bytes are not those of an MCAP file");
     }
     Ok(Closing::Complete(end))
-}
-
-fn checksum(file: &File, start: u64, end: u64) -> Result<u32> {
-    let mut source = SequentialReader::new(file, start);
-    source.skip_to(end)?;
-    Ok(source.crc.finalize())
 }
 
 /// The footer of a closed file, and the offset of its summary. `None`: the footer or the summary is missing or damaged.

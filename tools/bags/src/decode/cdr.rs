@@ -6,17 +6,16 @@ use shoal_message::{CdrCursor, Container, Element, Field, Scalar, TypeModel, MAX
 /// Writers pad a message to a multiple of 4 or 8 bytes. More bytes after the last field mean that the definition is wrong.
 const MAX_PADDING: usize = 7;
 
-/// Fast DDS returns its estimate of the size, which counts padding for an empty sequence of 64-bit numbers, and a NUL
-/// for a wstring. With the padding that follows, each such field can make a message this many bytes too long.
+/// Fast DDS may send its size estimate as the length. That estimate includes padding for an empty sequence of 64-bit
+/// numbers, and a NUL for a wstring. Each such field can make a message this many bytes too long.
 const MAX_OVERESTIMATE: usize = 8;
 
-/// A decoded message may take this many bytes, and [`MEMORY_PER_BYTE`] for each of its serialized bytes.
+/// A decoded message may use this much memory, plus [`MEMORY_PER_BYTE`] for each of its serialized bytes.
 const BASE_MEMORY: usize = 32 << 20;
 
-/// The densest common type, an array of `Point32`, needs 25.
+/// The most demanding common type, an array of `Point32`, needs 25 bytes of memory per serialized byte.
 const MEMORY_PER_BYTE: usize = 32;
 
-/// Why a message is not decoded.
 #[derive(Debug, PartialEq)]
 enum Fault {
     /// The message is not valid, for this reason.
@@ -42,7 +41,6 @@ pub(super) fn decode<'a>(model: &'a TypeModel, message: &'a [u8]) -> std::result
     })
 }
 
-/// How many bytes the decoded message may take.
 fn allowance(message: &[u8]) -> usize {
     message.len().saturating_mul(MEMORY_PER_BYTE).saturating_add(BASE_MEMORY)
 }
@@ -80,10 +78,12 @@ impl<'a> ValueReader<'a> {
             if field.name == PLACEHOLDER && depth == 0 && self.cursor.remaining() == 0 {
                 break;
             }
-            // The name and the indentation count, too, because the printed message repeats them for each element.
+            // Also charge for the name and the indentation, because a printed message repeats them for each element.
             self.charge(size_of::<(&str, Value<'_>)>() + field.name.len() + 2 * depth)?;
             let value = self.field(field, depth)?;
-            fields.extend((field.name != PLACEHOLDER).then_some((field.name.as_str(), value)));
+            if field.name != PLACEHOLDER {
+                fields.push((field.name.as_str(), value));
+            }
         }
         Ok(Value::Message(fields))
     }
@@ -94,7 +94,7 @@ impl<'a> ValueReader<'a> {
         }
         let count = match field.ty.container {
             Container::Single => return self.element(field, depth),
-            // Without such arrays every element takes at least a byte, which bounds the work for a message.
+            // Refusing empty arrays ensures that every element takes at least a byte, which bounds the work.
             Container::Array(0) => return Err(format!("the array {} has no elements", field.name).into()),
             container => self.cursor.count(container).ok_or_else(|| ends_inside(field))?,
         };

@@ -65,18 +65,20 @@ impl Decoder {
 
     /// A decoder for a channel of a bag. It uses the bag's definition of the type, or else the installed definition.
     fn for_channel(channel: &Channel<'_>) -> Result<Decoder, DecodeError> {
-        let Some(schema) = channel.schema.as_ref().filter(|_| channel.message_encoding == "cdr") else {
+        let (Some(schema), "cdr") = (&channel.schema, channel.message_encoding.as_str()) else {
             return Err(DecodeError::NotRos(channel.message_encoding.clone()));
         };
         // An empty text is either a type without fields, or a recorder's way to store no definition.
         let is_defined = !schema.data.is_empty() || schema.name.ends_with("/Empty");
         let hash = recorded_hash(channel);
         let installed = || Decoder::installed(&schema.name, &hash.unwrap_or_default());
-        let Some(model) = types::recorded_model(&schema.name, &schema.encoding, &schema.data).filter(|_| is_defined)
-        else {
+        if !is_defined {
+            return installed();
+        }
+        let Some(model) = types::recorded_model(&schema.name, &schema.encoding, &schema.data) else {
             return installed();
         };
-        // Other recorders store the definition of their own shell, whichever version the publisher has.
+        // Other recorders store the definition that is installed for them, even if the publisher has another version.
         if hash.is_some_and(|hash| !types::is_hash_of(&hash, &model, &schema.data)) {
             if let Ok(decoder) = installed() {
                 return Ok(decoder);
@@ -114,11 +116,8 @@ impl Decoder {
                 } else {
                     format!("{owner} has {known}")
                 };
-                return Err(DecodeError::NoField {
-                    type_name: self.model.name().to_owned(),
-                    path: path.to_string(),
-                    hint,
-                });
+                let type_name = self.model.name().to_owned();
+                return Err(DecodeError::NoField { type_name, path: path.to_string(), hint });
             };
             owner = field.ty.nested().unwrap_or_default();
         }

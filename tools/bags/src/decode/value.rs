@@ -116,7 +116,6 @@ impl<'a> Array<'a> {
     }
 }
 
-/// How a number or `bool` is serialized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NumberFormat {
     pub(super) scalar: Scalar,

@@ -1,4 +1,7 @@
 //! Compares two decoded messages: finds the first field that differs, and the largest deviation of each field.
+//!
+//! With any tolerance ([`Limit`]), a quaternion equals its negation. With a tolerance for its field, a timestamp is
+//! compared as one number. The bytes of point clouds are compared as the numbers that they encode.
 
 use super::report::{Deviation, ShowValue};
 use super::rules::{Limit, Rules};
@@ -23,7 +26,7 @@ pub(super) struct Walk<'w> {
     deviations: &'w mut BTreeMap<String, Deviation>,
     /// The names that lead to the field which is being compared.
     names: Vec<&'w str>,
-    /// The indices on that way, each with the number of names before it.
+    /// The array indices on that path, each as (number of names before it, index).
     indices: Vec<(usize, usize)>,
     /// The first field that differs, with its two values.
     first: Option<(String, [String; 2])>,
@@ -136,13 +139,15 @@ impl<'w> Walk<'w> {
         }
     }
 
+    /// Records that the general tolerance was applied, so that it is not reported as having no effect.
     fn record_floats(&self, has_floats: bool, limit: Limit) {
         if has_floats && matches!(limit, Limit::General(_)) {
             self.rules.has_met_floats.set(true);
         }
     }
 
-    /// Compares pairs of single values. If they are elements, their index follows the first `index_after` names.
+    /// Compares pairs of scalars. For array elements, `index_after` is the number of names before the index in the
+    /// path.
     fn numbers<'a, 'b>(
         &mut self,
         pairs: impl Iterator<Item = (Value<'a>, Value<'b>)>,
@@ -173,7 +178,7 @@ impl<'w> Walk<'w> {
         }
     }
 
-    /// Two numbers are `amount` apart.
+    /// Records that two numbers are `amount` apart, which is a difference if it exceeds the tolerance.
     fn deviate(&mut self, amount: f64, values: &[Value<'_>; 2], limit: Limit) {
         if amount == 0.0 {
             return;
@@ -195,7 +200,7 @@ impl<'w> Walk<'w> {
 /// are not numbers of one kind.
 fn distance(a: &Value<'_>, b: &Value<'_>) -> Option<f64> {
     match (a, b) {
-        (Value::Float(a), Value::Float(b)) if a == b || a.is_nan() && b.is_nan() => Some(0.0),
+        (Value::Float(a), Value::Float(b)) if a == b || (a.is_nan() && b.is_nan()) => Some(0.0),
         (Value::Float(a), Value::Float(b)) if a.is_nan() || b.is_nan() => Some(f64::INFINITY),
         (Value::Float(a), Value::Float(b)) => Some((a - b).abs()),
         (Value::Integer(a), Value::Integer(b)) => Some(a.abs_diff(*b) as f64),

@@ -1,7 +1,7 @@
 //! Compares two bags.
 //!
 //! The n-th message of a topic in one bag is compared with the n-th message of that topic in the other bag, counted in
-//! the order of their log times. The order between topics does not count, because a recorder does not keep it exactly.
+//! the order of their log times. The order between topics is ignored, because a recorder does not preserve it exactly.
 //!
 //! Start at [`diff`]. `topic` pairs the messages of one topic, and `fields` compares each pair.
 
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use topic::TopicDiff;
 
-/// Topics that a recording of all topics has, even if no node has produced a result.
+/// Infrastructure topics, which have messages even if no node has produced any output.
 const NO_RESULTS: [&str; 3] = ["/clock", "/parameter_events", "/rosout"];
 
 type Result<T> = std::result::Result<T, DiffError>;
@@ -38,7 +38,7 @@ pub struct DiffOptions {
     pub remaps: Vec<Remap>,
     /// The fields that are not compared.
     pub ignored: Vec<FieldPattern>,
-    /// The tolerance of the innermost field applies. Of several for one field, the last one applies.
+    /// The tolerance of the innermost matching field applies. If a field has several, the last one applies.
     pub tolerances: Vec<Tolerance>,
     /// Whether log times are compared.
     pub times: bool,
@@ -52,7 +52,7 @@ impl DiffOptions {
         let remaps = || self.remaps.iter().map(|remap| [&remap.from, &remap.to]);
         let names = match remaps().find(|names| names[side] == name) {
             Some(names) => names.map(String::clone),
-            // Its namesake in the other bag is compared with another topic.
+            // The other bag's topic of this name is remapped, and so is paired with a different topic.
             None if remaps().any(|names| names[1 - side] == name) => return None,
             None => [name.to_owned(), name.to_owned()],
         };
@@ -115,7 +115,7 @@ fn check_coverage(options: &DiffOptions, report: &DiffReport) -> Result<()> {
     }
 }
 
-/// Adds what makes "equal" mean less than the user may think.
+/// Adds warnings about what was not compared, so that the user does not overrate a result of "equal".
 fn add_caveats(options: &DiffOptions, bags: &[BagInput<'_>; 2], report: &mut DiffReport) {
     let mut empty = BTreeSet::new();
     for (side, bag) in bags.iter().enumerate() {
@@ -141,7 +141,6 @@ fn add_caveats(options: &DiffOptions, bags: &[BagInput<'_>; 2], report: &mut Dif
     }
 }
 
-/// One of the two bags.
 struct BagInput<'a> {
     path: &'a Path,
     feed: Feed,

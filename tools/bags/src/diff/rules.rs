@@ -73,7 +73,7 @@ pub(super) enum Limit {
     Named(f64),
 }
 
-/// The rules by which fields are compared. Each remembers whether a compared message has had its field.
+/// The rules by which fields are compared. Each has a flag that is set once the rule has matched a field.
 pub(super) struct Rules {
     ignored: Vec<(FieldPattern, Cell<bool>)>,
     named: Vec<(FieldPattern, f64, Cell<bool>)>,
@@ -108,7 +108,7 @@ impl Rules {
         limit
     }
 
-    /// A warning for each rule that no compared message has met.
+    /// A warning for each rule that matched no field of any compared message.
     pub(super) fn without_effect(&self) -> Vec<String> {
         let ignored = self.ignored.iter().map(|(field, is_used)| ("--ignore", field, is_used));
         let named = self.named.iter().map(|(field, _, is_used)| ("--tolerance", field, is_used));

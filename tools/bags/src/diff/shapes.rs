@@ -1,5 +1,5 @@
-//! Messages that are more than their fields: times, rotations and point clouds. They are recognized by their fields,
-//! because bags spell the names of types in several ways.
+//! Recognizes the types that are not compared field by field: times, rotations and point clouds. They are recognized by
+//! their fields, because bags spell the names of types in several ways.
 
 use crate::Value;
 
@@ -25,12 +25,12 @@ fn dot(a: [f64; 4], b: [f64; 4]) -> f64 {
     a.iter().zip(b).map(|(a, b)| a * b).sum()
 }
 
-/// Whether both are rotations, and `a` is nearer to `-b` than to `b`. Those two are the same rotation.
+/// Whether both are rotations, and `a` is nearer to `-b` than to `b`. Quaternions `b` and `-b` are the same rotation.
 pub(super) fn are_opposite_rotations(a: &Fields<'_>, b: &Fields<'_>) -> bool {
     rotation(a).zip(rotation(b)).is_some_and(|(a, b)| dot(a, b) < 0.0)
 }
 
-/// One number of each point.
+/// One scalar that every point has, such as `x` or `intensity`.
 #[derive(PartialEq)]
 pub(super) struct Channel<'a> {
     pub(super) name: &'a str,
@@ -46,6 +46,7 @@ pub(super) struct Cloud<'a> {
     point_step: usize,
 }
 
+/// The datatypes of `PointField` are 1 to 8: `i8`, `u8`, `i16`, `u16`, `i32`, `u32`, `f32` and `f64`.
 const UINT32: i128 = 6;
 
 fn width_of(datatype: i128) -> Option<usize> {
@@ -62,7 +63,7 @@ fn size(fields: &Fields<'_>, name: &str) -> Option<usize> {
 }
 
 impl<'v> Cloud<'v> {
-    /// `None`: the message is no cloud, or its data is not a plain list of little-endian points.
+    /// `None`: the message is not a point cloud, or its data is not a plain list of little-endian points.
     pub(super) fn of(fields: &'v Fields<'_>) -> Option<Cloud<'v>> {
         let (Value::Array(layout), Value::Array(data)) = (field(fields, "fields")?, field(fields, "data")?) else {
             return None;
@@ -99,7 +100,7 @@ impl<'v> Cloud<'v> {
         self.data == other.data
     }
 
-    /// The channel's number in each point.
+    /// The channel's value in each point.
     pub(super) fn numbers<'c>(&'c self, channel: &'c Channel<'_>) -> impl Iterator<Item = Value<'static>> + 'c {
         let width = width_of(channel.datatype).unwrap_or(0);
         self.data.chunks_exact(self.point_step).map(move |point| {

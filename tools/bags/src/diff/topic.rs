@@ -89,7 +89,8 @@ impl<'a> TopicDiff<'a> {
                 return Some(("(type hash)".into(), [a.to_string(), b.to_string()]));
             }
         }
-        // An SQLite bag of Humble has no definitions, although its conversion to MCAP has them.
+        // If one bag has no definition, use that of the other: Humble's SQLite bags lack them, but MCAP conversions do
+        // not.
         let a = first.or(second).and_then(|decoder| decoder.decode(&pair[0].data).ok());
         let b = second.or(first).and_then(|decoder| decoder.decode(&pair[1].data).ok());
         if let (Some(a), Some(b)) = (&a, &b) {

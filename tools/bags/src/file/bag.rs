@@ -1,4 +1,8 @@
-//! Writes a bag: a folder with one or more MCAP files and `metadata.yaml`.
+//! Writes a bag: a folder with one or more MCAP files and `metadata.yaml` (the bag's *description*).
+//!
+//! One file is open at a time. With a [`Retention`], beginning a file removes the oldest ones. A black box uses that to
+//! keep only the last seconds, and saves them with hard links after an *incident*, such as a node's death.
+//! `custom_data` is rosbag2's map of free-form entries. It is stored in the description, and again in each file.
 
 use super::chunk::Chunk;
 use super::description::{append_record, Description};
@@ -17,22 +21,21 @@ use std::time::Duration;
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/reference/bag-format.md` describes.
 pub(crate) const FORMAT: &str = "5";
 
-/// The name of shoal's own metadata record, and its key for what all files of one recording have in common.
+/// The name of shoal's own metadata record, and the key of the recording's ID in that record.
 pub(crate) const OWN_RECORD: &str = "shoal";
 pub(crate) const RECORDING: &str = "recording";
 
-/// A file that is always complete rewrites its summary for new `custom_data`, so it has to grow by far more in between.
+/// An always-complete file rewrites its summary for each new `custom_data`. This spacing keeps that cost small.
 const MIN_BYTES_BETWEEN_CUSTOM_DATA: u64 = 1 << 20;
 
-/// A `metadata.yaml` of this size is updated for any new message. A larger one waits for as many bytes of messages.
+/// `metadata.yaml` is rewritten once the new messages have as many bytes as that file has beyond this size.
 const SMALL_DESCRIPTION: u64 = 16 << 10;
 
-/// A bag that is being written.
 pub(crate) struct BagWriter {
     folder: PathBuf,
     /// The prefix of the file names.
     name: String,
-    /// Random. Readers know the files of one recording by it, whatever their names are.
+    /// A random ID by which readers recognize the files of one recording, even after they were renamed.
     pub(super) id: u64,
     compression: Compression,
     /// The value of `ROS_DISTRO`.
@@ -43,7 +46,6 @@ pub(crate) struct BagWriter {
     free_channels: BTreeSet<u16>,
     /// The closed files that have not been removed.
     files: VecDeque<Closed>,
-    /// How many files were removed.
     pub(crate) removed: usize,
     /// Which files stay. `None`: all.
     pub(crate) retention: Option<Retention>,
@@ -51,9 +53,9 @@ pub(crate) struct BagWriter {
     pub(crate) recorded: Duration,
     /// The files from this number on are not removed, because they are the parts of the newest snapshot.
     pub(crate) protected_from: usize,
-    /// The number of the file that was open at an incident that is not saved yet. Meanwhile no file expires.
+    /// The number of the file that was open when an unsaved incident occurred. While this is set, no file expires.
     incident: Option<usize>,
-    /// A file was removed only because of the limit on bytes.
+    /// The byte limit has removed a file that the other limits would have kept.
     pub(crate) was_cut_short: bool,
     /// The first file that somebody removed before it was closed. Closed files may be moved away, as uploaders do.
     pub(crate) removed_while_open: Option<PathBuf>,
@@ -73,8 +75,8 @@ pub(crate) struct BagWriter {
     custom_data: Vec<(String, String)>,
     /// The open file has older `custom_data`. It gets the current one before its next chunk, and when it is closed.
     has_newer_custom_data: bool,
-    /// The open file ends with new messages, so it gets new `custom_data` at once. Without messages, a file must not
-    /// grow for ever.
+    /// The open file ends with new messages, so new `custom_data` is appended at once. Otherwise the update waits for
+    /// the next chunk, so that a file without new messages does not grow.
     accepts_custom_data: bool,
     /// The open file gets no new `custom_data` before it has this size.
     size_for_custom_data: u64,
@@ -91,7 +93,6 @@ pub(crate) struct Retention {
     pub(crate) bytes: u64,
 }
 
-/// A closed file of the bag.
 struct Closed {
     name: String,
     written: Written,
@@ -157,17 +158,20 @@ impl BagWriter {
                 ("repeated".into(), repeated),
             ]),
         };
-        // Create the next file before closing this one: a follower takes a closed file without a successor for the end
-        // of the bag.
+        // Create the next file before closing this one: `shoal tail` treats a closed file without a successor as the
+        // end of the bag.
         let next =
             McapWriter::create(&path, self.compression, &[rosbag2, own], self.is_durable, self.is_always_complete)?;
-        self.open.replace(next).map_or(Ok(()), |file| self.finish(file))?;
+        if let Some(previous) = self.open.replace(next) {
+            self.finish(previous)?;
+        }
         self.has_newer_custom_data = false;
         self.size_for_custom_data = 0;
         self.write(latched)?;
         self.accepts_custom_data = false;
         let surplus = self.forget_oldest();
-        // Readers find later files by their numbers, but would miss a listed file that is removed.
+        // Listing a new file can wait, because readers find it by its number. But a file must be unlisted before it is
+        // removed, or readers would report it as missing.
         if surplus.is_empty() && !self.is_always_complete {
             self.undescribed_bytes += self.size_of_file();
             self.has_unlisted_files = true;
@@ -189,7 +193,7 @@ impl BagWriter {
         self.incident = has_incident.then(|| self.incident.unwrap_or(self.removed + self.files.len()));
     }
 
-    /// Whether the files from the incident on have a third of the limit on bytes, and so push out earlier ones.
+    /// Whether the files since the incident fill a third of the byte limit. More would displace what led up to it.
     pub(crate) fn is_aftermath_full(&self) -> bool {
         let Some((incident, limits)) = self.incident.zip(self.retention) else { return false };
         let later = self.files.iter().skip(incident.saturating_sub(self.removed));
@@ -201,7 +205,8 @@ impl BagWriter {
         let Some(limits) = self.retention else { return Vec::new() };
         let mut bytes: u64 = self.files.iter().map(|file| file.written.bytes).sum();
         let mut forgotten = Vec::new();
-        while let Some(oldest) = self.files.front().filter(|_| self.removed < self.protected_from) {
+        while self.removed < self.protected_from {
+            let Some(oldest) = self.files.front() else { break };
             let is_expired = self.incident.is_none() && self.recorded - oldest.closed_at > limits.age;
             if self.files.len() < limits.files && !is_expired {
                 if bytes <= limits.bytes || self.files.len() == 1 {
@@ -247,7 +252,6 @@ impl BagWriter {
         !self.files.is_empty()
     }
 
-    /// Replaces the entries of `custom_data`.
     pub(crate) fn set_custom_data(&mut self, custom_data: Vec<(String, String)>) -> Result<()> {
         self.has_newer_custom_data |= custom_data != self.custom_data;
         self.custom_data = custom_data;
@@ -277,7 +281,7 @@ impl BagWriter {
         file.commit()
     }
 
-    /// Writes `metadata.yaml` again if its counts are outdated, and the new messages are worth that.
+    /// Rewrites an outdated `metadata.yaml` if enough messages were written to justify the cost.
     pub(crate) fn update_description(&mut self) -> Result<()> {
         if self.undescribed_bytes == 0 || self.undescribed_bytes + SMALL_DESCRIPTION < self.description_size {
             return Ok(());
@@ -324,12 +328,10 @@ impl BagWriter {
         Some(channel)
     }
 
-    /// Whether a file of the bag has a message of this channel.
     pub(crate) fn has_messages_of(&self, channel: u16) -> bool {
         self.topics[usize::from(channel) - 1].1 > 0
     }
 
-    /// The same for the open file.
     pub(crate) fn file_has_messages_of(&self, channel: u16) -> bool {
         self.open.as_ref().is_some_and(|file| file.index.counts.contains_key(&channel))
     }
@@ -339,7 +341,7 @@ impl BagWriter {
         self.free_channels.insert(channel);
     }
 
-    /// The entries of a list by channel ID, without those of removed topics.
+    /// Filters a list that is indexed like `self.topics`, dropping the entries of removed topics.
     fn listed(&self, topics: &[(Topic, u64)]) -> Vec<(Topic, u64)> {
         let used = topics.iter().zip(1..=u16::MAX).filter(|(_, channel)| !self.free_channels.contains(channel));
         used.map(|(entry, _)| entry.clone()).collect()
@@ -380,7 +382,6 @@ impl BagWriter {
         Ok(())
     }
 
-    /// Closes the open file, and updates `metadata.yaml`.
     pub(crate) fn close_file(&mut self) -> Result<()> {
         let Some(file) = self.open.take() else { return Ok(()) };
         self.finish(file)?;
@@ -415,7 +416,7 @@ impl BagWriter {
         replace(&self.folder.join("metadata.yaml"), text.as_bytes(), self.is_durable)
     }
 
-    /// Call this before the bag is synced.
+    /// Makes all later file replacements durable, and lists all files. Call this before the bag is synced.
     pub(crate) fn make_durable(&mut self) -> Result<()> {
         self.is_durable = true;
         if self.has_unlisted_files {
@@ -449,7 +450,6 @@ impl BagWriter {
         self.description_size + self.open.as_ref().map_or(0, McapWriter::rewritten)
     }
 
-    /// The size of the open file, in bytes.
     pub(crate) fn size_of_file(&self) -> u64 {
         self.open.as_ref().map_or(0, |file| file.written().bytes)
     }

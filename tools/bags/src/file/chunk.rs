@@ -13,7 +13,8 @@ const MESSAGE_HEAD: usize = HEAD + 2 + 4 + 8 + 8;
 /// The buffer is reused for the next chunk. Capacity beyond this many bytes is freed.
 const MAX_KEPT_CAPACITY: usize = 64 << 20;
 
-/// The header fields of an MCAP message record, and the record that precedes it.
+/// The header fields of an MCAP message record. `received` is the log time. A `sender` is stored in a private record
+/// before the message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stamp {
     pub(crate) channel: u16,
@@ -40,7 +41,7 @@ struct Entry {
 }
 
 impl Entry {
-    /// The bytes of the entry before its message record.
+    /// The size of the sender record that precedes the message record, if any.
     fn prefix(&self) -> usize {
         self.stamp.sender.map_or(0, |_| Sender::RECORD_SIZE)
     }
@@ -74,7 +75,6 @@ impl Chunk {
         taken
     }
 
-    /// Adds a copy of a message.
     pub(crate) fn add_copy(&mut self, stamp: Stamp, data: &[u8]) {
         let Ok(_): Result<_, std::convert::Infallible> = self.add(|out| {
             out.extend_from_slice(data);
@@ -82,19 +82,16 @@ impl Chunk {
         });
     }
 
-    /// The data of the newest message.
     pub(crate) fn newest(&self) -> &[u8] {
         self.messages.last().map_or(&[], |message| &self.records[message.at.clone()][message.prefix() + MESSAGE_HEAD..])
     }
 
-    /// Removes the message that was added last.
     pub(crate) fn drop_newest(&mut self) {
         if let Some(message) = self.messages.pop() {
             self.records.truncate(message.at.start);
         }
     }
 
-    /// How many messages there are.
     pub(crate) fn len(&self) -> usize {
         self.messages.len()
     }

@@ -5,13 +5,13 @@
 //! ```
 //!
 //! The filler is a private record, which readers skip. New records are written into it, and their first bytes then
-//! replace its header. Their chunk indexes are appended to the summary. The whole summary is written only when it has
-//! to move: when the free space is used up, which grows with the file, or when the file gets another topic.
+//! replace its header. Their chunk indexes are appended to the summary. The whole summary is rewritten only when the
+//! file gets another topic, or when the free space is used up. The free space is proportional to the file's size.
 //!
-//! A kill cuts a write short only between two pages, and neither the filler's header nor the footer spans two pages.
-//! So after a kill at any point, the records lead to a summary and a footer, and the file ends with a footer that names
-//! a whole summary. In the middle of a change these may be two footers, and the summary may lack the newest chunk.
-//! Nothing has to be cleaned up.
+//! A kill can interrupt a write only at a page boundary, and neither the filler's header nor the footer spans two
+//! pages. After a kill at any point, both ways of reading therefore work: scanning the records reaches a summary and a
+//! footer, and the footer at the end of the file points to a whole summary. In the middle of a change these may be two
+//! different footers, and the summary may lack the newest chunk. Nothing has to be cleaned up.
 
 use super::fs::{total_length, write_all};
 use super::index::{push_schema, Index};
@@ -31,7 +31,7 @@ const PAGE: u64 = 4096;
 /// The length of a footer with the magic bytes after it.
 const FOOTER: usize = HEAD + 20 + mcap::MAGIC.len();
 
-/// What follows the records of a file that is still being written.
+/// The layout of what follows the records of a file that is still being written.
 #[derive(Default)]
 pub(super) struct OpenEnd {
     /// The offset of the filler.
@@ -44,7 +44,7 @@ pub(super) struct OpenEnd {
     footer: Vec<u8>,
     /// The length of the file.
     length: u64,
-    /// The [`shape`] of the index that the summary was made of, and how many chunks the summary lists by now.
+    /// The [`shape`] of the index when the summary was last rewritten, and how many chunks the summary lists now.
     shape: [usize; 5],
     chunks: usize,
     /// The bytes of schemas and channels in all summaries so far.
@@ -56,6 +56,7 @@ impl OpenEnd {
     pub(super) fn append(&mut self, file: &File, index: &Index, pieces: &[&[u8]]) -> Result<Vec<u8>> {
         let mut end = self.filler + total_length(pieces);
         let mut padding = Vec::new();
+        // If the next filler's header would span two pages, an empty filler moves it into the next page.
         if spans_pages(end, HEAD) {
             padding = filler_head(end, end + HEAD as u64);
             end += HEAD as u64;
@@ -66,7 +67,7 @@ impl OpenEnd {
         Ok(padding)
     }
 
-    /// Makes the summary list what was appended.
+    /// Adds the appended chunks to the summary, and updates its statistics.
     pub(super) fn update(&mut self, file: &File, index: &Index) -> Result<()> {
         if shape(index) != self.shape {
             return self.move_summary(file, index, self.filler + HEAD as u64);
@@ -80,7 +81,7 @@ impl OpenEnd {
         write_at(file, self.statistics, &[&statistics])
     }
 
-    /// Replaces the filler and all after it by the final closing part.
+    /// Replaces the filler and everything after it with `closing`: the final data end record, summary and footer.
     pub(super) fn close(mut self, file: &File, index: &Index, closing: &[u8]) -> Result<()> {
         let length = self.filler + closing.len() as u64;
         self.make_room(file, index, length)?;
@@ -88,7 +89,7 @@ impl OpenEnd {
         truncate(file, length)
     }
 
-    /// Writes records in the place of the filler. Its header hides them until the last write.
+    /// Writes records over the filler. The filler's header is overwritten last, so it hides them until they are whole.
     fn fill(&self, file: &File, pieces: &[&[u8]]) -> Result<()> {
         let (head, rest) = pieces[0].split_at(HEAD);
         write_at(file, self.filler + HEAD as u64, &[&[rest], &pieces[1..]].concat())?;
@@ -102,7 +103,8 @@ impl OpenEnd {
         self.move_summary(file, index, up_to)
     }
 
-    /// Writes the whole summary well after the offset `needed`, and clear of the old summary.
+    /// Writes a new summary that does not overlap the old one, at 1.5 times the offset `needed` or later. Overwriting
+    /// the filler's header then switches scanning readers to the new summary.
     fn move_summary(&mut self, file: &File, index: &Index, needed: u64) -> Result<()> {
         let mut out = Vec::new();
         push(&mut out, op::DATA_END, &DataEnd { data_section_crc: 0 })?;
@@ -116,8 +118,9 @@ impl OpenEnd {
         }
         let size = out.len() as u64;
         let mut data_end = needed + needed / 2;
-        // Some readers scan a file without chunks up to the summary that the last footer names, and must not meet
-        // another footer on the way. So the summary of such a file only moves towards the end.
+        // If the new summary fits before the old one, it goes there, and the file is truncated. A file without chunks
+        // is an exception: some readers scan it up to the summary that the last footer names, and must not meet another
+        // footer on the way.
         let is_before_old = !index.chunks.is_empty() && data_end + size + 2 * FOOTER as u64 <= self.data_end;
         if !is_before_old {
             data_end = data_end.max(self.length);
@@ -150,6 +153,7 @@ impl OpenEnd {
         let gap = gap_before_footer(start + record.len() as u64);
         record.resize(record.len() + gap as usize, 0);
         set_length(&mut record, 0, 0);
+        // A write across pages can be torn. In that case, append the new footer first, and overwrite the old one last.
         if spans_pages(start, record.len() + FOOTER) {
             let (first_bytes, rest) = record.split_at(FOOTER);
             self.extend(file, self.length, rest)?;
@@ -161,7 +165,8 @@ impl OpenEnd {
         Ok(())
     }
 
-    /// Writes `bytes` at an offset beyond the end of the file, and before them a copy of the footer that follows them.
+    /// Writes `bytes` beyond the end of the file, followed by a copy of the footer. The footer is written first, so the
+    /// file always ends with one.
     fn extend(&self, file: &File, offset: u64, bytes: &[u8]) -> Result<()> {
         let written = write_at(file, offset + bytes.len() as u64, &[&self.footer]);
         // Truncating needs no free space. If it fails anyway, the file is as after a kill.

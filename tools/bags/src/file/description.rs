@@ -17,7 +17,6 @@ const VERSION: u32 = 8;
 pub(crate) const RECORD: &str = "rosbag2";
 pub(crate) const RECORD_TEXT: &str = "serialized_metadata";
 
-/// The contents of a bag's metadata.
 pub(crate) struct Description<'a> {
     /// Each topic with the number of its messages.
     pub(crate) topics: &'a [(Topic, u64)],
@@ -25,7 +24,6 @@ pub(crate) struct Description<'a> {
     pub(crate) files: &'a [(String, Written)],
     /// The value of `ROS_DISTRO`.
     pub(crate) distribution: &'a str,
-    /// The entries of `custom_data`.
     pub(crate) custom_data: &'a [(String, String)],
 }
 
@@ -47,8 +45,7 @@ impl Description<'_> {
 
     /// The metadata without the top-level key, as an MCAP file embeds it.
     pub(crate) fn text(&self) -> String {
-        let times = self.files.iter().filter_map(|(_, file)| file.times);
-        let times = times.reduce(|(start, end), (first, last)| (start.min(first), end.max(last)));
+        let times = self.files.iter().fold(None, |times, (_, file)| super::index::span(times, file.times));
         let messages: u64 = self.files.iter().map(|(_, file)| file.messages).sum();
         let mut out = format!("version: {VERSION}\nstorage_identifier: mcap\n");
         span(&mut out, "", times);

@@ -42,7 +42,8 @@ const SQLITE: &[u8; 16] = b"SQLite format 3\0";
 /// # Errors
 /// The file has another format. The error names the format if it is known, and says what to do.
 pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<FileCompression>)> {
-    let (packing, mut first) = (FileCompression::of(file).map_err(at("read", path))?, vec![0; SQLITE.len()]);
+    let packing = FileCompression::of(file).map_err(at("read", path))?;
+    let mut first = vec![0; SQLITE.len()];
     match packing {
         Some(packing) => {
             first.clear();

@@ -1,6 +1,6 @@
 //! File operations that know nothing of MCAP: locking, replacing, and reading or writing parts.
 //!
-//! A file's lock shows that a recorder is still writing it. The kernel releases the lock however the process ends. The
+//! A recorder locks each file while it writes the file. The kernel releases the lock however the process exits. The
 //! lock belongs to the open file description, so a reader in the same process sees it, too. Testing for the lock does
 //! not take it.
 

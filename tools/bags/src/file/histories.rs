@@ -1,7 +1,8 @@
 //! The metadata record that lets a player find the latched messages of any moment without reading the whole bag.
 //!
-//! A file begins with the latched messages of earlier files, and its indexes count the messages of each channel. But
-//! no index shows whether a channel has one publisher, whose newest messages replace all others.
+//! A file begins with the latched messages of earlier files, and its indexes count the messages of each channel. If a
+//! channel has only one publisher, a player thus needs only the newest `depth` messages before the start. No index
+//! shows whether that is the case, so this record stores the depth for each latched channel.
 
 use super::sender::Sender;
 use mcap::records::{Metadata, Record};
@@ -10,10 +11,10 @@ use std::collections::BTreeMap;
 
 const RECORD: &str = "shoal histories";
 
-/// The recorder stores this depth for journals, of which a file does not repeat all messages.
+/// The depth that marks a journaled publisher. A file does not repeat all earlier messages of a journal.
 const UNREPEATED_DEPTH: u32 = 1 << 16;
 
-/// The end of the key of a channel whose messages expire. Readers of format 4 skip such a key.
+/// The suffix for the key of a channel whose messages expire. Readers of bag format 4 skip such a key.
 const EXPIRING: &str = " expiring";
 
 /// What a file stores about a latched channel.
@@ -25,8 +26,8 @@ pub(crate) struct History {
     pub(crate) expires: bool,
 }
 
-/// For each channel of the open file: its first sender, and its history. `None`: the file does not show the history,
-/// because messages are in earlier files only, or those of several senders expire.
+/// For each channel of the open file: its first sender, and its history. The history is `None` if this file alone
+/// cannot restore it: some messages are only in earlier files, or there are several senders and messages expire.
 #[derive(Default)]
 pub(crate) struct Histories(BTreeMap<u16, (Option<Sender>, Option<History>)>);
 
@@ -36,7 +37,7 @@ impl Histories {
         let own = own.map(|sender| History { depth: sender.depth, expires: sender.lifespan != Qos::INFINITE });
         let (first, history) = self.0.entry(channel).or_insert((sender, own));
         if *first != sender {
-            // The message of a quiet publisher may be anywhere in the file.
+            // With several senders, the last message of one of them may be anywhere in the file: no depth suffices.
             let is_lasting = [*history, own].iter().all(|history| history.is_some_and(|history| !history.expires));
             *history = is_lasting.then_some(History { depth: u32::MAX, expires: false });
         }
@@ -48,7 +49,8 @@ impl Histories {
             let History { depth, expires } = (*history)?;
             Some((format!("{channel}{}", if expires { EXPIRING } else { "" }), depth.to_string()))
         });
-        Some(Metadata { name: RECORD.into(), metadata: entries.collect() }).filter(|record| !record.metadata.is_empty())
+        let metadata: BTreeMap<_, _> = entries.collect();
+        (!metadata.is_empty()).then(|| Metadata { name: RECORD.into(), metadata })
     }
 
     /// The history of each channel, if `record` is such a record.

@@ -1,4 +1,4 @@
-//! The summary section of an MCAP file: its topics, message counts and indexes.
+//! Collects and serializes the summary section of an MCAP file: its topics, message counts and indexes.
 
 use super::records::{push, push_with, HEAD};
 use mcap::records::{
@@ -15,7 +15,6 @@ const MAX_DESCRIPTION_BYTES: usize = 48 << 20;
 /// A schema: its name and encoding, and its text.
 pub(crate) type Schema = (SchemaHeader, Arc<[u8]>);
 
-/// Everything that the summary of a file is made of.
 #[derive(Default)]
 pub(crate) struct Index {
     pub(crate) schemas: BTreeMap<u16, Schema>,
@@ -23,7 +22,6 @@ pub(crate) struct Index {
     pub(crate) chunks: Vec<ChunkIndex>,
     pub(crate) attachments: Vec<AttachmentIndex>,
     pub(crate) metadata: Vec<MetadataIndex>,
-    /// How many messages each channel has.
     pub(crate) counts: BTreeMap<u16, u64>,
     /// The log times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
@@ -37,7 +35,8 @@ impl Index {
     /// # Errors
     /// The record differs from an earlier one with the same ID, or the schemas and channels exceed the size limit.
     pub(crate) fn describe(&mut self, record: Record<'_>) -> Result<()> {
-        let (is_agreed, length) = match &record {
+        // `is_equal` is `None` if no earlier record has this ID.
+        let (is_equal, length) = match &record {
             Record::Schema { header, data } => {
                 let known = self.schemas.get(&header.id).map(|(known, text)| known == header && **text == **data);
                 (known, header.name.len() + header.encoding.len() + data.len())
@@ -50,7 +49,7 @@ impl Index {
             }
             _ => return Ok(()),
         };
-        match is_agreed {
+        match is_equal {
             Some(true) => return Ok(()),
             Some(false) => return Err(Error::other("the description of a topic differs from another one in the file")),
             None => self.described += length,
@@ -88,7 +87,6 @@ impl Index {
         schemas.chain(self.channels.into_values().map(Record::Channel))
     }
 
-    /// Counts one message.
     pub(crate) fn count_one(&mut self, channel: u16, time: u64) {
         self.times = span(self.times, Some((time, time)));
         *self.counts.entry(channel).or_default() += 1;
@@ -183,7 +181,6 @@ pub(crate) fn span(one: Option<(u64, u64)>, other: Option<(u64, u64)>) -> Option
     one.into_iter().chain(other).reduce(|(start, end), (first, last)| (start.min(first), end.max(last)))
 }
 
-/// Appends a schema record.
 pub(crate) fn push_schema(out: &mut Vec<u8>, header: &SchemaHeader, text: &[u8]) -> Result<()> {
     let mut tail = (text.len() as u32).to_le_bytes().to_vec();
     tail.extend_from_slice(text);

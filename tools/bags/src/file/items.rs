@@ -12,14 +12,13 @@ use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
 /// The most message bytes that a reader keeps in memory from one chunk.
 pub(crate) const MAX_KEPT_BYTES: u64 = 1 << 30;
 
-/// The kind of the error for messages that are intact, but too large for the readers. Such a file is refused, because a
-/// repair would leave out whatever counts as damage.
+/// The error kind for messages that are intact, but too large to read. They must not count as damage, because a repair
+/// would drop them. The whole file is refused instead.
 pub(crate) const TOO_LARGE: ErrorKind = ErrorKind::Unsupported;
 
 /// Up to this many bytes are allocated in advance for a message. Beyond that, the buffer grows as bytes are read.
 const MAX_PREALLOCATED_BYTES: u64 = 16 << 20;
 
-/// A record of a chunk.
 pub(crate) enum Item {
     /// A message with its offset in the chunk. The data is empty unless the caller asked for it.
     Message(MessageHeader, u64, Vec<u8>),
@@ -73,7 +72,7 @@ impl<'a> Items<'a> {
 
     fn data(&mut self, length: u64, is_wanted: bool) -> Result<Vec<u8>> {
         if is_wanted {
-            // An empty message takes memory, too.
+            // Also charge for the header, because even an empty message takes memory.
             let left = self.room.checked_sub(length.saturating_add(2 * MESSAGE_FIELDS));
             self.room = left.ok_or_else(|| invalid("its messages have more than 1 GB together"))?;
             return exactly(&mut self.from, length);
@@ -96,7 +95,8 @@ impl<'a> Items<'a> {
         if found.size != header.uncompressed_size {
             return Err(invalid(&format!("it has {} bytes instead of {}", found.size, header.uncompressed_size)));
         }
-        if [0, found.crc.finalize()].contains(&header.uncompressed_crc) {
+        // A checksum of 0 means that the writer did not compute one.
+        if header.uncompressed_crc == 0 || header.uncompressed_crc == found.crc.finalize() {
             Ok(())
         } else {
             Err(invalid("its checksum is wrong, so some of its bytes have changed"))
@@ -116,7 +116,6 @@ pub(crate) fn check_size(bytes: u64) -> Result<()> {
     Err(Error::new(TOO_LARGE, text))
 }
 
-/// Reads exactly `length` bytes, or fails.
 pub(crate) fn exactly(from: &mut impl Read, length: u64) -> Result<Vec<u8>> {
     let mut data = Vec::with_capacity(length.min(MAX_PREALLOCATED_BYTES) as usize);
     if from.take(length).read_to_end(&mut data)? as u64 == length {

@@ -1,4 +1,4 @@
-//! Files that were compressed as a whole, and messages that were compressed one by one.
+//! Decompresses files that were compressed as a whole (*packed*), and messages that were compressed one by one.
 
 use super::frame::decompressed;
 use flate2::read::MultiGzDecoder;
@@ -12,7 +12,6 @@ const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// This bit of the byte after the magic number shows that a zstd frame ends with a checksum.
 const ZSTD_CHECKSUM_FLAG: u8 = 1 << 2;
 
-/// The size limit for one decompressed message.
 const MAX_MESSAGE_BYTES: u64 = 1 << 30;
 
 /// The compression of a file as a whole.

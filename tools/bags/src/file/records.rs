@@ -32,10 +32,12 @@ pub(crate) fn message_header(from: &mut impl Read) -> std::io::Result<MessageHea
 /// file. `shoal record` begins each file with the latched messages.
 pub(crate) fn repeated(record: Option<Record<'_>>) -> Option<u32> {
     let Some(Record::Metadata(found)) = record else { return None };
-    found.metadata.get("repeated").filter(|_| found.name == "shoal")?.parse().ok()
+    if found.name != "shoal" {
+        return None;
+    }
+    found.metadata.get("repeated")?.parse().ok()
 }
 
-/// A field of a record.
 pub(crate) enum FieldKind {
     Fixed(u64),
     /// Bytes with a 4-byte length prefix.

@@ -1,4 +1,7 @@
 //! Writes an MCAP file by appending complete records.
+//!
+//! Normally the summary is written only when the file is closed. An *always-complete* file, as a black box writes it,
+//! has a valid summary and footer at every moment; [`OpenEnd`] maintains them.
 
 use super::chunk::Chunk;
 use super::complete::OpenEnd;
@@ -35,7 +38,6 @@ pub enum Compression {
     Zstd,
 }
 
-/// A file that is being written.
 pub(crate) struct McapWriter {
     path: PathBuf,
     file: File,
@@ -68,9 +70,8 @@ impl McapWriter {
         if !is_free {
             return Err(Error::Exists { path: path.to_owned() });
         }
-        let (end, crc, index) = (0, Hasher::new(), Index::default());
         let open_end = is_always_complete.then(OpenEnd::default);
-        let mut made = McapWriter { path: path.to_owned(), file, compression, end, crc, index, open_end };
+        let mut made = McapWriter { compression, open_end, ..McapWriter::over(path, file) };
         made.begin(metadata)?;
         made.commit()?;
         if is_durable {
@@ -86,7 +87,7 @@ impl McapWriter {
         open_end.update(&self.file, &self.index).map_err(at("write to", &self.path))
     }
 
-    /// How many bytes of schemas and channels [`commit`](Self::commit) has written again and again.
+    /// The total bytes of schemas and channels in all summaries that [`commit`](Self::commit) has written.
     pub(crate) fn rewritten(&self) -> u64 {
         self.open_end.as_ref().map_or(0, |open_end| open_end.rewritten)
     }
@@ -97,7 +98,6 @@ impl McapWriter {
         McapWriter { path: path.to_owned(), file, compression: Compression::None, end, crc, index, open_end: None }
     }
 
-    /// Sets the compression of the following chunks.
     pub(crate) fn compress_with(&mut self, compression: Compression) {
         self.compression = compression;
     }
@@ -123,11 +123,8 @@ impl McapWriter {
         }
         let mut out = Vec::new();
         let text = topic.definition.as_deref().unwrap_or_default();
-        let known = self
-            .index
-            .schemas
-            .values()
-            .find(|(known, data)| known.name == topic.type_name && **data == *text.as_bytes());
+        let mut schemas = self.index.schemas.values();
+        let known = schemas.find(|(known, data)| known.name == topic.type_name && **data == *text.as_bytes());
         let schema_id = match known {
             Some((known, _)) => known.id,
             None => {
@@ -173,7 +170,7 @@ impl McapWriter {
         self.write_chunk(chunk, true)
     }
 
-    /// Like [`write`](Self::write). MCAP's value for a missing checksum is 0.
+    /// Like [`write`](Self::write), but the chunk's checksum is optional. MCAP's value for a missing checksum is 0.
     pub(crate) fn write_chunk(&mut self, chunk: &mut Chunk, has_checksum: bool) -> Result<()> {
         if chunk.is_empty() {
             return Ok(());
@@ -200,10 +197,10 @@ impl McapWriter {
         push(&mut head, op::CHUNK, &header).map_err(at("write", &self.path))?;
         set_length(&mut head, 0, compressed_size as usize);
         let chunk_length = head.len() as u64 + compressed_size;
-        let (places, offsets) = self.indexes(chunk, self.end + chunk_length)?;
-        let pieces: Vec<&[u8]> = [&head[..]].into_iter().chain(stored).chain([&places[..]]).collect();
+        let (indexes, offsets) = self.indexes(chunk, self.end + chunk_length)?;
+        let pieces: Vec<&[u8]> = [&head[..]].into_iter().chain(stored).chain([&indexes[..]]).collect();
         let chunk_start_offset = self.end;
-        self.append_pieces(&pieces, &[checksum(&[&head]), stored_crc, checksum(&[&places])])?;
+        self.append_pieces(&pieces, &[checksum(&[&head]), stored_crc, checksum(&[&indexes])])?;
         self.index.count(first, last, &counts);
         self.index.chunks.push(ChunkIndex {
             message_start_time: first,
@@ -211,7 +208,7 @@ impl McapWriter {
             chunk_start_offset,
             chunk_length,
             message_index_offsets: offsets,
-            message_index_length: places.len() as u64,
+            message_index_length: indexes.len() as u64,
             compression: header.compression,
             compressed_size,
             uncompressed_size: header.uncompressed_size,
@@ -263,7 +260,7 @@ impl McapWriter {
         self.close(true)
     }
 
-    /// Like [`finish`](Self::finish). The checksum of the data section covers all messages.
+    /// Like [`finish`](Self::finish), but the checksum of the data section, which covers all messages, is optional.
     pub(crate) fn close(mut self, has_data_checksum: bool) -> Result<Written> {
         let crc = if has_data_checksum { self.crc.clone().finalize() } else { 0 };
         let closing = self.index.closing(self.end, crc).map_err(at("write", &self.path))?;
@@ -281,7 +278,6 @@ impl McapWriter {
         self.file.try_clone()
     }
 
-    /// The totals of what has been written so far.
     pub(crate) fn written(&self) -> Written {
         Written { bytes: self.end, messages: self.index.messages(), times: self.index.times }
     }
@@ -291,7 +287,6 @@ impl McapWriter {
     }
 }
 
-/// The totals of one file.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Written {
     pub(crate) bytes: u64,

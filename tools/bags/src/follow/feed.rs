@@ -1,4 +1,6 @@
 //! Reads any input that the player accepts: a file or bag that may still grow, or several bags merged by time.
+//!
+//! A growing bag is followed from file to file. The latched messages that each file repeats are skipped.
 
 use super::follower::{wait_for, McapFollower, Next};
 use super::messages::channel;
@@ -52,9 +54,9 @@ struct FileSequence {
     follower: McapFollower,
     path: PathBuf,
     later: VecDeque<PathBuf>,
-    /// The input is a bag folder whose recorder may add more files, and the user has not excluded the next one.
+    /// The recorder may add files: the input is a folder, and the user has not removed the next file from its list.
     may_go_on: bool,
-    /// The topics of `metadata.yaml`, while the files are read that it has listed.
+    /// The edits that `metadata.yaml` makes to the topics. They apply only to the files that it lists.
     listing: Arc<Listing>,
     /// The channel that is returned for each channel ID of the open file. `None`: the topic is left out.
     channels: BTreeMap<u16, Option<Arc<Channel<'static>>>>,
@@ -112,7 +114,7 @@ impl Feed {
         if !bag.has_clock_resets() && !bag.files().any(|file| is_own(file)) {
             bag.tracks = bag.files().map(|file| vec![file.clone()]).collect();
         }
-        // With the times of `metadata.yaml`, all compressed files would be due, and be decompressed, at once.
+        // `metadata.yaml` gives every compressed file the start time of the bag, so all would be decompressed at once.
         if bag.files().any(|file| packed::is_packed(file)) {
             bag.metadata = None;
         }
@@ -173,8 +175,8 @@ impl Feed {
     }
 }
 
-/// Whether a file is read by a [`McapFollower`]. A single file of unknown format is, because its first bytes may not be
-/// written yet.
+/// Whether a file is read by a [`McapFollower`]. That includes a single file of unknown format, because its first bytes
+/// might not have been written yet.
 fn is_followed(path: &Path, bag: &Bag) -> bool {
     let found = std::fs::File::open(path).ok().and_then(|file| format::of(path, &file).ok());
     found.map_or(bag.folder.is_none(), |(storage, _)| storage == Storage::Mcap)
@@ -193,11 +195,9 @@ impl FileSequence {
             };
             let messages = self.earlier_messages + self.follower.messages();
             // Other programs hold no lock, but a file that has a successor is no longer being written.
-            let is_over = outcome != Outcome::TimedOut || !self.follower.knows_its_writer() && !self.later.is_empty();
-            // The recorder creates the next file before it closes the current file.
-            let unlisted =
-                || numbered(&self.path, 1).filter(|next| self.is_recorded() && (is_own(next) || self.is_left_behind()));
-            let Some(path) = is_over.then(|| self.later.front().cloned().or_else(unlisted)).flatten() else {
+            let is_over = outcome != Outcome::TimedOut || (!self.follower.knows_its_writer() && !self.later.is_empty());
+            let next_file = if is_over { self.later.front().cloned().or_else(|| self.unlisted_file()) } else { None };
+            let Some(path) = next_file else {
                 if outcome == Outcome::EndOfStream && !self.is_broken {
                     self.warn(self.listing.counts.shortfall(messages));
                 }
@@ -215,9 +215,9 @@ impl FileSequence {
         }
     }
 
-    /// The outcome of the open file. A short copy is broken, also if its writer has held no lock.
+    /// Turns the outcome into `Broken` if the file is a truncated copy, even if its writer never locked it.
     fn check_for_short_copy(&mut self, outcome: Outcome) -> Outcome {
-        if outcome == Outcome::EndOfStream || outcome == Outcome::TimedOut && self.follower.knows_its_writer() {
+        if outcome == Outcome::EndOfStream || (outcome == Outcome::TimedOut && self.follower.knows_its_writer()) {
             return outcome;
         }
         let Some(warning) = self.listing.counts.short_copy(&self.path, self.follower.messages()) else {
@@ -241,8 +241,10 @@ impl FileSequence {
         self.repeats.is_repeated(topic, fingerprint, self.follower.may_have_repeated(), profiles)
     }
 
-    fn is_recorded(&self) -> bool {
-        self.may_go_on && self.follower.knows_its_writer()
+    /// The next file of a running recording. The recorder creates it before closing the current file.
+    fn unlisted_file(&self) -> Option<PathBuf> {
+        let is_recording = self.may_go_on && self.follower.knows_its_writer();
+        numbered(&self.path, 1).filter(|next| is_recording && (is_own(next) || self.is_left_behind()))
     }
 
     /// Whether the bag has a later file than the open one. The files in between may be deleted already.
@@ -252,7 +254,7 @@ impl FileSequence {
             .is_ok_and(|bag| bag.files().last().is_some_and(|last| order(last) > order(&self.path)))
     }
 
-    /// `None`: the topic is left out.
+    /// Converts a message to the form in which nodes read it. `None`: `metadata.yaml` excludes its topic.
     fn for_nodes(&mut self, mut message: Message<'static>) -> Result<Option<Message<'static>>> {
         let id = message.channel.id;
         if !self.channels.contains_key(&id) {

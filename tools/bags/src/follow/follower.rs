@@ -11,7 +11,6 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// The time between two polls of a file that has not grown.
 const POLL_PERIOD: Duration = Duration::from_millis(10);
 
 /// A file is read in pieces of this size, so that a corrupted length cannot cause a large allocation.
@@ -24,7 +23,7 @@ pub enum Next {
     Message(Message<'static>),
     /// Why there is no message:
     /// - [`Outcome::EndOfStream`]: the file is closed, and all was read.
-    /// - [`Outcome::TimedOut`]: nothing came in time. The writer may go on.
+    /// - [`Outcome::TimedOut`]: no message arrived in time. The writer may still add more.
     /// - [`Outcome::Interrupted`]: the process was interrupted.
     /// - [`Outcome::Broken`]: the writer is gone, and has not closed the file. All whole messages were read.
     Nothing(Outcome),
@@ -54,7 +53,7 @@ impl McapFollower {
         if found.is_dir() {
             return Err(Error::Folder { path: path.to_owned() });
         }
-        // The first bytes of a shorter file may still come.
+        // A file shorter than the magic bytes is accepted, because they may still be written.
         if found.len() >= mcap::MAGIC.len() as u64 && format::of(path, &file)?.0 != Storage::Mcap {
             return Err(Error::Foreign { path: path.to_owned(), what: "not an MCAP file, so it cannot be followed" });
         }
@@ -117,7 +116,7 @@ impl McapFollower {
             self.reader.reader.notify_read(read);
             self.read += read as u64;
         }
-        // The reader has seen the end.
+        // The parser has reached the end of the MCAP data.
         self.growth.close(self.read).map_err(at("read", &self.path))?;
         self.read = self.growth.whole;
         Ok(None)
@@ -138,7 +137,6 @@ impl McapFollower {
         self.reader.had_sender
     }
 
-    /// The schemas and channels that were read.
     pub(crate) fn into_topics(self) -> Index {
         self.reader.topics
     }

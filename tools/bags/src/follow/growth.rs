@@ -1,9 +1,9 @@
 //! Tracks how much of a growing file consists of complete records.
 
-use crate::file::fs;
 use crate::file::packed::{unpacked, FileCompression};
 use crate::file::records::{parse, HEAD};
 use crate::file::writer::LIBRARY_PREFIX;
+use crate::file::{frame, fs};
 use mcap::records::{op, Header, Record};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
@@ -30,7 +30,6 @@ pub(super) struct Growth {
     packed: Option<Box<dyn Read + Send>>,
     /// The offset at which the complete records end.
     pub(super) whole: u64,
-    /// Whether the footer has been found.
     pub(super) is_closed: bool,
     /// Whether the writer holds a lock while it lives. `None`: the header is not there yet.
     pub(super) is_locked_by_writer: Option<bool>,
@@ -47,7 +46,8 @@ impl Growth {
 
     /// Polls the file. Returns true if there are new complete records.
     pub(super) fn poll(&mut self) -> Result<bool> {
-        let (length, before) = (self.file.metadata()?.len(), self.whole);
+        let length = self.file.metadata()?.len();
+        let before = self.whole;
         if self.packed.is_some() {
             return Ok(false);
         }
@@ -75,10 +75,7 @@ impl Growth {
         if self.is_closed || self.whole == 0 || self.whole + HEAD as u64 > length {
             return Ok(None);
         }
-        let mut head = [0; HEAD];
-        self.file.read_exact_at(&mut head, self.whole)?;
-        let [opcode, size @ ..] = head;
-        let end = u64::from_le_bytes(size).checked_add(self.whole + HEAD as u64);
+        let (opcode, end) = frame::head(&self.file, self.whole)?;
         // Some writers fill in a record's header last, so their record is complete only once another byte follows it.
         // The footer is followed by the magic bytes.
         let more = match (opcode, self.is_locked_by_writer) {
@@ -133,6 +130,6 @@ impl Growth {
 
     /// Whether the file's writer has ended. This can be detected only for writers that hold a lock.
     pub(super) fn is_deserted(&self) -> Result<bool> {
-        Ok(self.packed.is_some() || self.is_locked_by_writer == Some(true) && !fs::is_locked(&self.file)?)
+        Ok(self.packed.is_some() || (self.is_locked_by_writer == Some(true) && !fs::is_locked(&self.file)?))
     }
 }

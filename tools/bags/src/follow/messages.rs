@@ -1,4 +1,4 @@
-//! The messages among the records of a file.
+//! An incremental parser that turns the bytes of an MCAP file into messages. The caller supplies bytes on request.
 
 use crate::file::index::{Index, Schema};
 use crate::file::items::{Item, Items, MAX_KEPT_BYTES};
@@ -11,7 +11,6 @@ use std::collections::VecDeque;
 use std::io::{Error, Result};
 use std::sync::Arc;
 
-/// The result of one parsing step.
 pub(super) enum ParseStep {
     /// The parser needs this many more bytes.
     Read(usize),
@@ -30,16 +29,15 @@ pub(super) struct MessageParser {
     channels: BTreeMap<u16, Arc<Channel<'static>>>,
     /// How many messages at the start of the file are repeated from the previous file.
     pub(super) repeated: u32,
-    /// Whether a sender's record came before the last message, and after it.
+    /// Whether a record that names the publisher preceded the last message, and whether one precedes the next.
     pub(super) had_sender: bool,
     next_has_sender: bool,
-    is_behind_data: bool,
+    is_in_summary: bool,
 }
 
 impl MessageParser {
     pub(super) fn new() -> MessageParser {
-        // If a chunk's opcode is corrupted, the chunk is skipped, and only the checksum of the data section reveals
-        // that.
+        // A chunk with a corrupted opcode is skipped silently. Only the checksum of the data section reveals that.
         let options = LinearReaderOptions::default()
             .with_emit_chunks(true)
             .with_validate_data_section_crc(true)
@@ -53,7 +51,7 @@ impl MessageParser {
             repeated: 0,
             had_sender: false,
             next_has_sender: false,
-            is_behind_data: false,
+            is_in_summary: false,
         }
     }
 
@@ -77,9 +75,10 @@ impl MessageParser {
                     None => return Ok(None),
                     Some(LinearReadEvent::ReadRequest(wanted)) => return Ok(Some(ParseStep::Read(wanted))),
                     // The summary only repeats schemas and channels that were already read.
-                    Some(LinearReadEvent::Record { .. }) if self.is_behind_data => Ok(()),
+                    Some(LinearReadEvent::Record { .. }) if self.is_in_summary => Ok(()),
                     Some(LinearReadEvent::Record { opcode, data }) => {
-                        self.is_behind_data = opcode == op::DATA_END && data.len() < MESSAGE_FIELDS as usize;
+                        // A longer record may be a message whose opcode is corrupted.
+                        self.is_in_summary = opcode == op::DATA_END && data.len() < MESSAGE_FIELDS as usize;
                         if opcode == op::METADATA {
                             self.repeated = records::repeated(parse(opcode, data)).unwrap_or(self.repeated);
                         }

@@ -1,4 +1,4 @@
-//! Reads a file or a bag while it is still being written, with the outcomes of the wait contract.
+//! Reads a file or a bag while it is still being written, and reports the same outcomes as a wait on a subscription.
 //!
 //! Start at `follower`, which follows one file. `feed` goes on from file to file of a bag.
 

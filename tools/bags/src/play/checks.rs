@@ -1,4 +1,4 @@
-//! Whether the options of a player fit its bags.
+//! Checks a player's options against its bags, and words the resulting errors and warnings.
 
 use super::clock;
 use super::error::{PlayError, Result};
@@ -16,7 +16,6 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// An error message lists at most this many topics.
 const MAX_LISTED_TOPICS: usize = 20;
 
 /// The warning for a bag with latched topics, at the first seek or repetition.
@@ -34,8 +33,10 @@ pub(super) fn has_topics(topics: &Topics, options: &PlayOptions) -> Result<()> {
     if missing.is_empty() && !topics.list.is_empty() {
         return Ok(());
     }
-    if let Some(problem) = topics.problems.first().filter(|_| missing.is_empty()) {
-        return Err(PlayError::Unreadable { path: named(options), reason: problem.clone() });
+    if missing.is_empty() {
+        if let Some(problem) = topics.problems.first() {
+            return Err(PlayError::Unreadable { path: named(options), reason: problem.clone() });
+        }
     }
     let wanted = if missing.is_empty() { "that was asked for".to_owned() } else { missing.join(", ") };
     let names: BTreeSet<_> = topics.seen.iter().map(|(name, _)| name).collect();
@@ -77,8 +78,8 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
     notes
 }
 
-/// The warning for skipping a part of a recorded file that may lack the QoS of later publishers. Older releases have
-/// stored that QoS only in `metadata.yaml`.
+/// The warning for a playback that skips part of a file without its `metadata.yaml`. Older releases stored the QoS of
+/// publishers that appeared during the recording only there, so the player may not know that a topic is latched.
 pub(super) fn without_metadata(bags: &[Bag]) -> Option<String> {
     let files = bags.iter().filter(|bag| bag.metadata.is_none()).flat_map(|bag| bag.files());
     let mut alone = files.filter(|file| file.is_file() && !file.with_file_name(metadata::NAME).exists());
@@ -93,7 +94,10 @@ pub(super) fn without_metadata(bags: &[Bag]) -> Option<String> {
 /// The warning for a bag whose `metadata.yaml` gives a later start than the log time of its `first` message.
 pub(super) fn later_start(bags: &[Bag], options: &PlayOptions, first: u64) -> Option<String> {
     let [bag] = bags else { return None };
-    let (listed, _) = bag.metadata.as_ref().and_then(Metadata::times).filter(|_| options.start_offset.is_none())?;
+    if options.start_offset.is_some() {
+        return None;
+    }
+    let (listed, _) = bag.metadata.as_ref().and_then(Metadata::times)?;
     let offset = Duration::from_nanos(listed.checked_sub(first).filter(|offset| *offset > 0)?).as_secs_f64();
     Some(format!(
         "the bag is played from its first message, although metadata.yaml has a later starting_time; to begin there, \
@@ -119,7 +123,7 @@ pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     effects.into_iter().map(note).collect()
 }
 
-/// Warnings of what the bags lack of the selected topics.
+/// Warnings about messages of the selected topics that the recorder lost.
 pub(super) fn recorded_losses(bags: &[Bag], topics: &Topics) -> Vec<String> {
     // A topic that has lost all its messages has no channel, so it is not in the list, and its type is not known.
     gaps::of_bags(bags, |name| topics.list.iter().any(|topic| topic.name == name) || topics.wanted.has(name, ""))
@@ -131,7 +135,7 @@ pub(super) fn clock_overflow(options: &PlayOptions, last: u64) -> Option<String>
     overflows.then(|| "/clock cannot follow the log times after January 2038, because its seconds have 32 bits".into())
 }
 
-/// The warning for a step back of the log times by so many ns, in a bag that does not record a reset of the clock.
+/// The warning for log times that jump back by `nanoseconds`, in a bag that does not record a reset of the clock.
 pub(super) fn step_back(nanoseconds: u64) -> String {
     format!(
         "the log times go back by {:.1} s, so the playback begins another episode there, and sets its clock back. To \
@@ -140,8 +144,8 @@ pub(super) fn step_back(nanoseconds: u64) -> String {
     )
 }
 
-/// The warning for a gap of so many ns without a message, which ends `offset` ns into the bag. `None`: the gap takes no
-/// time, and no clock jumps.
+/// The warning for `nanoseconds` without a message, ending `offset` ns into the bag. `None`: the gap has no effect,
+/// because a lock-step run skips it, and there is no periodic `/clock`.
 pub(super) fn gap(options: &PlayOptions, nanoseconds: u64, offset: u64) -> Option<String> {
     let hours = nanoseconds as f64 / 3600e9;
     let length = if hours < 48.0 { format!("{hours:.1} hours") } else { format!("{:.0} days", hours / 24.0) };

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 pub(super) const TOPIC: &str = "/clock";
 
-/// Publishes the bag's time on `/clock`.
 pub(super) struct Clock {
     pub(super) offer: PlayedTopic,
     /// The period of `/clock`, and when its next message is due. `None`: `/clock` is published before bag messages.
@@ -30,7 +29,8 @@ impl ClockOptions {
 
 impl Clock {
     pub(super) fn new(node: &Arc<Node>, options: &ClockOptions) -> Result<Clock> {
-        let (ty, qos) = (types::clock(), Qos { depth: 1, ..Qos::default() });
+        let ty = types::clock();
+        let qos = Qos { depth: 1, ..Qos::default() };
         let period = match options {
             ClockOptions::Rate(rate) => Some((Duration::from_secs_f64(1.0 / rate), Instant::now())),
             _ => None,

@@ -1,4 +1,7 @@
 //! The state that the player's threads share: the queue of prefetched messages, and the user's requests.
+//!
+//! The prefetching thread pushes items, and the publishing thread pops them. Here a *step* is a request to play one
+//! message during a pause.
 
 use crate::file::sender::Sender;
 use crate::read::topics::Topic;
@@ -41,11 +44,11 @@ struct State {
     stepped: u64,
     /// The log time at which the prefetching thread has to continue, after a seek.
     seek: Option<u64>,
+    /// A request has arrived that the publishing thread has not seen yet.
     is_new: bool,
     is_over: bool,
 }
 
-/// An entry of the prefetch queue.
 pub(super) enum Item {
     /// A topic that later messages may refer to. Topics are numbered in the order of these items, from 0.
     Topic(Box<Topic>),
@@ -59,17 +62,15 @@ pub(super) enum Item {
         time: u64,
         data: Vec<u8>,
     },
-    /// The time that is played lasts until this log time, although no message follows.
+    /// Playback continues until this log time, although no message follows.
     Until(u64),
     /// A warning for the user. No message is missing because of it.
     Warning(String),
     /// A warning that messages are missing or damaged.
     Damage(String),
-    /// The end of the bag.
     End,
 }
 
-/// The user's current requests to a player.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PlayRequests {
     pub(super) stop: bool,
@@ -77,7 +78,7 @@ pub(super) struct PlayRequests {
     pub(super) rate: f64,
     /// How many more messages to play during this pause.
     pub(super) steps: u64,
-    /// The user has sought another time, so the player must drop the message that it holds. Cleared when it is read.
+    /// The user has requested a seek, so the player must drop its pending message. Cleared when it is read.
     pub(super) has_seeked: bool,
 }
 
@@ -126,8 +127,8 @@ impl Control {
     /// Waits until the player has seen all requests and played all requested steps. Returns the requests, and how many
     /// messages were played during pauses so far.
     pub(super) fn confirm(&self) -> (PlayRequests, u64) {
-        let is_open = |state: &mut State| !state.is_over && (state.is_new || state.requests.steps > 0);
-        let state = self.0.applied.wait_while(self.state(), is_open).unwrap_or_else(PoisonError::into_inner);
+        let is_pending = |state: &mut State| !state.is_over && (state.is_new || state.requests.steps > 0);
+        let state = self.0.applied.wait_while(self.state(), is_pending).unwrap_or_else(PoisonError::into_inner);
         (state.requests, state.stepped)
     }
 
@@ -147,10 +148,10 @@ impl Control {
     pub(super) fn next_seek(&self) -> Option<u64> {
         let state = self.0.room.wait_while(self.state(), |state| !state.is_over && state.seek.is_none());
         let mut state = state.unwrap_or_else(PoisonError::into_inner);
-        state.seek.take().filter(|_| !state.is_over)
+        let time = state.seek.take()?;
+        (!state.is_over).then_some(time)
     }
 
-    /// Whether the user has ended the playback.
     pub(super) fn is_stopped(&self) -> bool {
         self.state().requests.stop
     }
@@ -170,7 +171,6 @@ impl Control {
         requests
     }
 
-    /// Records that a message was played during a pause.
     pub(super) fn record_step(&self) {
         let mut state = self.state();
         state.stepped += 1;
@@ -183,7 +183,7 @@ impl Control {
     /// Queues an item, waiting for room. Returns false if the player has ended, or a seek has made the item obsolete.
     pub(super) fn push(&self, item: Item) -> bool {
         let (size, survives) = (item.size(), item.survives_a_seek());
-        let is_cancelled = |state: &State| state.is_over || state.seek.is_some() && !survives;
+        let is_cancelled = |state: &State| state.is_over || (state.seek.is_some() && !survives);
         let is_full = |state: &mut State| {
             let has_room = state.items.len() < state.capacity && state.bytes + size <= MAX_PREFETCH_BYTES;
             !is_cancelled(state) && !state.items.is_empty() && !has_room
@@ -216,7 +216,7 @@ impl Control {
     /// Waits until a request arrives or `until` has passed. With `for_item`, a queued item ends the wait, too.
     pub(super) fn wait(&self, until: Option<Instant>, for_item: bool) {
         let mut state = self.state();
-        while !(state.is_new || for_item && !state.items.is_empty()) {
+        while !(state.is_new || (for_item && !state.items.is_empty())) {
             let changed = &self.0.changed;
             state = match until.map(|until| until.saturating_duration_since(Instant::now())) {
                 Some(left) if left.is_zero() => return,
@@ -237,7 +237,6 @@ impl Control {
 }
 
 impl Item {
-    /// Whether the item stays valid after a seek.
     fn survives_a_seek(&self) -> bool {
         matches!(self, Item::Topic(_) | Item::Warning(_) | Item::Damage(_))
     }

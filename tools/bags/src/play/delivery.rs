@@ -1,4 +1,5 @@
-//! Which subscriptions have not got all that the player has published.
+//! After a playback, finds the subscriptions that missed messages: because they lost some, are still behind, or never
+//! matched because their type differs.
 
 use super::publishers::PlayedTopic;
 use super::report::Undelivered;
@@ -14,7 +15,7 @@ const GRACE_PERIOD: Duration = Duration::from_millis(250);
 /// How many messages each subscription had lost before the playback, by its GID.
 pub(super) struct EarlierLosses(HashMap<Gid, u64>);
 
-/// A subscription, as all of the player's publishers that it matches see it.
+/// The state of one subscription, summed over all of the player's publishers that it matches.
 #[derive(Default)]
 struct Reader {
     dropped: u64,
@@ -52,11 +53,12 @@ impl EarlierLosses {
                 let Some(subscription) = by_gid.get(&Gid(gid)) else { continue };
                 let before = self.0.get(&subscription.gid).copied().unwrap_or(0);
                 let mut lost = counts::lost_by(context, subscription).map(|lost| lost.saturating_sub(before));
-                // Otherwise whatever the subscription has lost came from another publisher.
+                // If the player dropped nothing, the losses of a KEEP_LAST subscription came from another publisher.
                 if dropped == 0 && subscription.qos.history != History::KeepAll {
                     lost = Some(0);
                 }
-                // A subscription counts its losses only when it takes, and one of an older release never does.
+                // A subscription counts its losses only when it takes, and never does in an older release. In both
+                // cases, it may have lost any message that the player dropped.
                 let may_lose = if is_behind || lost.is_none() { dropped } else { 0 };
                 let lost = lost.unwrap_or(0);
                 if lost > 0 || may_lose > 0 || is_behind {
@@ -78,9 +80,9 @@ impl EarlierLosses {
     }
 }
 
-/// A warning for each node that has got nothing of a played topic, because it subscribes with another type or version.
+/// A warning for each node that received nothing on a played topic, because it subscribes with another type or version.
 pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Result<BTreeSet<String>> {
-    // A search by name reads the whole graph, so it is only for the topics that may have such a node.
+    // Each search by name reads the whole graph, so first narrow the topics down to those with an unmatched type.
     let entries = graph::entries(context)?;
     let of_kind = |kind| {
         let found = entries.iter().filter(move |entry| entry.kind == kind);
@@ -98,7 +100,7 @@ pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Re
         };
         for subscription in graph::endpoints(context, Kind::Subscription, name)? {
             let wanted = &subscription.type_name;
-            // A bridge gives a subscription without a hash that of the publisher.
+            // For a subscription without a type hash, a bridge substitutes the publisher's hash.
             let has_hash = |hash| !subscription.type_hash.is_known() || subscription.type_hash == hash;
             if publishers.iter().any(|found| found.type_name == *wanted && has_hash(found.type_hash)) {
                 continue;

@@ -1,4 +1,7 @@
-//! Playing in lock-step: the next message is due when the nodes have handled the previous one.
+//! Plays in lock-step: the next message is due when the nodes have handled the previous one.
+//!
+//! If the player starts paused (the *first pause*), the nodes run freely until it resumes. From then on, the player
+//! *settles* after each message or clock tick: it gives the nodes turns until they have nothing left to do.
 
 use super::clock::Clock;
 use super::control::{Control, Item};
@@ -14,14 +17,13 @@ const PAUSED_PERIOD: Duration = Duration::from_millis(10);
 /// During the first pause, the nodes get the clock this often.
 const FIRST_PAUSE_PERIOD: Duration = Duration::from_millis(25);
 
-/// The callback that receives the player's events.
 type OnEvent<'a> = &'a mut dyn FnMut(PlayEvent);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
-    /// The nodes that the user has named may not spin yet.
+    /// Waiting for the nodes that the user has named to start spinning.
     Waiting,
-    /// They spin, and all nodes run freely. This lasts as long as the first pause.
+    /// The named nodes spin, and all nodes run freely. This lasts until the end of the first pause.
     Ready,
     Stepping,
 }
@@ -31,7 +33,7 @@ pub(super) struct Stepper {
     run: LockStep,
     phase: Phase,
     ticks: Ticks,
-    /// The nodes have handled all that the player has published, and know of all its publishers.
+    /// The nodes have handled everything that the player has published, and have discovered all of its publishers.
     is_settled: bool,
     /// The participants that were reported to the user.
     announced: Option<Vec<String>>,
@@ -47,7 +49,6 @@ impl Stepper {
         self.phase == Phase::Waiting
     }
 
-    /// Handles an item of the queue that is not a message.
     pub(super) fn on_item(&mut self, item: &Item) {
         match item {
             Item::Begin(Some(time)) | Item::Jump(time) => self.ticks.restart(*time),
@@ -57,10 +58,10 @@ impl Stepper {
     }
 
     /// Returns true if the next message is due. The caller then sends it, and calls [`settle`](Self::settle). Otherwise
-    /// this has done something else: waited for the nodes, made a step with a tick of the clock, or slept.
+    /// this call has waited for the nodes, made a step with a clock tick, or slept, and the caller tries again.
     ///
     /// # Errors
-    /// The playback ends like this. The reason has been reported.
+    /// The playback has to end, with this outcome. The reason has already been reported.
     pub(super) fn advance(
         &mut self,
         at: &mut Position,
@@ -72,8 +73,8 @@ impl Stepper {
             control.wait(None, true);
             return Ok(false);
         };
-        // Only now is it known whether the node has ended before the last message.
-        if let Some(node) = self.run.ended().first().filter(|_| next.topic.is_some()) {
+        // A node's exit is an error only if another message remains to be played.
+        if let (Some(node), Some(_)) = (self.run.ended().first(), next.topic) {
             return self.report(Err(StepError::Gone(node.name.clone())), on_event).map(|()| false);
         }
         let time = next.time;
@@ -107,7 +108,8 @@ impl Stepper {
         let mut has_started = false;
         let waited = self.run.wait_for_nodes_with_clock(&|| control.is_stopped(), &mut |node| {
             let Some(clock) = &mut clock else { return };
-            if !std::mem::replace(&mut has_started, true) {
+            if !has_started {
+                has_started = true;
                 let text = format!("{node} waits for /clock before it spins, so the clock starts before the steps");
                 on_event(PlayEvent::Remark(text));
             }
@@ -117,7 +119,7 @@ impl Stepper {
         self.report(waited, on_event)
     }
 
-    /// One round of the first pause. The nodes have the time of the first step, as in an ordinary playback.
+    /// One iteration of the first pause. `/clock` stands at the time of the first step, as in an ordinary playback.
     fn let_nodes_run(
         &mut self,
         clock: Option<&mut Clock>,
@@ -147,11 +149,13 @@ impl Stepper {
     pub(super) fn settle(&mut self, control: &Control, on_event: OnEvent<'_>) -> Result<(), PlayEnd> {
         let settled = self.run.settle(&|| control.is_stopped());
         self.is_settled = settled.is_ok();
+        // Whether a node's exit is an error is decided later, by `advance` or `finish`.
         if matches!(settled, Err(StepError::Gone(_))) {
             return self.report(Ok(()), on_event);
         }
         self.report(settled, on_event)?;
-        if std::mem::replace(&mut self.phase, Phase::Stepping) != Phase::Stepping {
+        if self.phase != Phase::Stepping {
+            self.phase = Phase::Stepping;
             self.announce(on_event);
             for node in self.run.unchecked() {
                 let text = format!("{node} runs on an older rmw_shoal, which reports no threads and wall timers");
@@ -167,7 +171,7 @@ impl Stepper {
             self.wait_for_nodes(None, control, on_event)?;
         }
         let finished = loop {
-            // The other nodes may be waiting for the one that has crashed.
+            // Fail at once after a crash, because the other nodes may be waiting for the crashed one.
             if let Some(node) = self.run.ended().iter().find(|node| !node.has_shut_down) {
                 let text =
                     format!("{} has ended during the run, after the last message and without a shutdown", node.name);

@@ -1,4 +1,5 @@
-//! The player's loop.
+//! The player's publishing thread. It pops items from the prefetch queue, and publishes each message when it is due: by
+//! the wall clock, or in a lock-step run when the nodes have handled the previous message.
 
 use super::clock::{self, Clock};
 use super::control::{Control, Item, ALL_STEPS};
@@ -20,7 +21,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The time between two progress events.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 
 /// If a sleep lasts this much longer than requested, the player assumes that its process was stopped (Ctrl-Z).
@@ -29,7 +29,7 @@ const SUSPENSION_THRESHOLD: Duration = Duration::from_secs(1);
 /// If a KEEP_ALL subscription holds up a message for longer than this, all later messages are delayed, too.
 const BLOCKING_THRESHOLD: Duration = Duration::from_millis(50);
 
-/// Publishes what a bag has.
+/// Publishes the messages of a bag.
 pub struct Player {
     options: PlayOptions,
     control: Control,
@@ -52,7 +52,6 @@ pub struct Player {
     _context: Arc<Context>,
 }
 
-/// The callback that receives the player's events.
 type OnEvent<'a> = &'a mut dyn FnMut(PlayEvent);
 
 impl Player {
@@ -63,8 +62,12 @@ impl Player {
     pub fn new(options: PlayOptions) -> Result<Player> {
         let control = Control::new(options.read_ahead.max(1), options.paused, options.rate);
         let (reader, times) = Prefetcher::open(&options, control.clone())?;
-        let (domain_id, enclave, discovery) = (options.domain_id, "/".into(), Discovery::SystemDefault);
-        let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
+        let context = Context::new(ContextOptions {
+            domain_id: options.domain_id,
+            enclave: "/".into(),
+            discovery: Discovery::SystemDefault,
+            security_enforced: false,
+        })?;
         let node = Node::new(&context, PlayerState::NODE, "/")?;
         let clock = options.clock.as_ref().map(|clock| Clock::new(&node, clock)).transpose()?;
         let run = options.lock_step.clone().map(|options| LockStep::new(&context, options)).transpose()?;
@@ -128,7 +131,8 @@ impl Player {
 
     /// Ends a player that has not played the whole bag, in a process that is about to exit. If any subscription reads
     /// what was played, the publishers are not closed, as in a killed process. Subscriptions then see broken streams,
-    /// and do not mistake what they received for the whole bag. With `has_succeeded`, that does not count as a death.
+    /// and do not mistake what they received for the whole bag. With `has_succeeded`, the exit is recorded as clean, so
+    /// that other processes do not report it as a crash.
     pub fn abandon(self, has_succeeded: bool) {
         if !self.topics.iter().flatten().any(PlayedTopic::has_readers) {
             return;
@@ -151,7 +155,8 @@ impl Player {
                 on_event(if requests.paused { PlayEvent::Paused } else { PlayEvent::Resumed });
             }
             let state = self.state(requests.paused);
-            if published.replace(state) != Some(state) {
+            if published != Some(state) {
+                published = Some(state);
                 state.publish(self.node.context());
             }
             let item = if at.next.is_none() { self.control.pop() } else { None };
@@ -190,7 +195,7 @@ impl Player {
         }
     }
 
-    /// Does the next thing of a lock-step run. A request for a step is confirmed when the nodes have handled the message.
+    /// Advances a lock-step run by one action. A user's single step counts as done once the nodes have handled it.
     fn step(&mut self, at: &mut Position, now: Instant, on_event: OnEvent<'_>) -> std::result::Result<(), PlayEnd> {
         self.progress(at, now, on_event);
         let Some(stepper) = &mut self.stepper else { return Ok(()) };
@@ -198,9 +203,11 @@ impl Player {
             return Ok(());
         }
         let is_message = at.next.take().is_some_and(|message| self.send(&message, on_event));
-        if let Some(stepper) = self.stepper.as_mut().filter(|_| is_message) {
-            stepper.settle(&self.control, on_event)?;
-            self.count_step(at);
+        if is_message {
+            if let Some(stepper) = &mut self.stepper {
+                stepper.settle(&self.control, on_event)?;
+                self.count_step(at);
+            }
         }
         Ok(())
     }
@@ -221,7 +228,7 @@ impl Player {
         let lost = Instant::now().saturating_duration_since(until);
         if lost > SUSPENSION_THRESHOLD {
             if let Some(schedule) = &mut at.schedule {
-                schedule.hold(lost);
+                schedule.delay_by(lost);
             }
         }
     }
@@ -258,6 +265,7 @@ impl Player {
         }
     }
 
+    /// Creates the publisher of a topic. `None`: the topic is replaced by the player's own `/clock`.
     fn offer(&mut self, topic: &Topic, on_event: OnEvent<'_>) -> Option<PlayedTopic> {
         let (name, type_name) = (self.options.name_of(&topic.name), &topic.type_name);
         if name == clock::TOPIC && self.clock.is_some() {
@@ -284,7 +292,7 @@ impl Player {
     /// Sends the next message of an ordinary playback.
     fn send_due(&mut self, at: &mut Position, now: Instant, on_event: OnEvent<'_>) {
         let Some(message) = at.next.take() else { return };
-        if let Some(clock) = self.clock.as_mut().filter(|_| message.topic.is_none()) {
+        if let (Some(clock), None) = (&mut self.clock, message.topic) {
             clock.publish(message.time);
         }
         let is_message = self.send(&message, on_event);
@@ -293,7 +301,7 @@ impl Player {
             if at.requests.steps > 0 {
                 schedule.skip_to(message.time, now);
             } else if waited > BLOCKING_THRESHOLD && self.topic_of(&message).is_some_and(PlayedTopic::keeps_all) {
-                schedule.hold(waited);
+                schedule.delay_by(waited);
             }
         }
         if is_message {
@@ -305,11 +313,13 @@ impl Player {
         self.topics.get(message.topic?)?.as_ref()
     }
 
-    /// False: the message belongs to no topic that is played.
+    /// Publishes a message. Returns false if it belongs to no topic that is played.
     fn send(&mut self, message: &Message, on_event: OnEvent<'_>) -> bool {
         let Some(Some(offer)) = message.topic.and_then(|topic| self.topics.get_mut(topic)) else { return false };
-        if let Some(clock) = self.clock.as_mut().filter(|_| offer.moves_clock) {
-            clock.publish(message.time);
+        if offer.moves_clock {
+            if let Some(clock) = &mut self.clock {
+                clock.publish(message.time);
+            }
         }
         if let Some(warning) = offer.admit(&self.node, message.sender) {
             on_event(PlayEvent::Warning(warning));

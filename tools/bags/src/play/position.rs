@@ -1,4 +1,4 @@
-//! Where the playback is, and when its next message is due.
+//! The current position of the playback, and when its next message is due. A *round* is one pass through the bag.
 
 use super::control::PlayRequests;
 use super::schedule::Schedule;
@@ -17,7 +17,6 @@ pub(super) struct Message {
     pub(super) data: Vec<u8>,
 }
 
-/// Where the playback is.
 pub(super) struct Position {
     /// `None`: the first message has not been read yet.
     pub(super) schedule: Option<Schedule>,

@@ -1,7 +1,7 @@
 //! The publishers of a player.
 //!
-//! Each topic has one publisher from the start. A latched topic gets another one for each recorded publisher that the
-//! first cannot stand for, so that a late joiner finds the same histories as it did live.
+//! Each topic starts with one publisher. A latched topic gets another for each further recorded publisher (*sender*),
+//! so that each has its own history, and a late joiner receives the same messages as it would have live.
 
 use super::versions;
 use crate::file::sender::Sender;
@@ -19,17 +19,15 @@ const POLL_PERIOD: Duration = Duration::from_millis(50);
 /// How long the player waits for a KEEP_ALL subscription that takes nothing.
 const MAX_STALL: Duration = Duration::from_secs(10);
 
-/// The most publishers of one topic.
 const MAX_PUBLISHERS: usize = 256;
 
-/// A topic that is played.
 pub(super) struct PlayedTopic {
     pub(super) name: String,
     /// Empty if the first publisher could not be created.
     pub(super) publishers: Vec<Arc<Publisher>>,
     /// The index in `publishers` for each sender. Other senders use the first publisher.
     by_sender: HashMap<Option<Sender>, usize>,
-    /// What further publishers are made from. `None`: the topic gets no more.
+    /// The topic and type for creating further publishers. `None`: the topic gets no more.
     template: Option<(Topic, TypeInfo)>,
     /// The size of all messages that were sent.
     pub(super) bytes: u64,
@@ -102,9 +100,13 @@ impl PlayedTopic {
         Ok((offer, note))
     }
 
-    /// Gives a new sender a publisher of its own. Returns a warning for the first sender that gets none.
+    /// Assigns a publisher to a new sender: the first publisher if it is still unassigned and has the right QoS, and
+    /// otherwise a new one. Returns a warning for the first sender that has to share a publisher.
     pub(super) fn admit(&mut self, node: &Arc<Node>, sender: Option<Sender>) -> Option<String> {
-        let (topic, ty) = self.template.as_ref().filter(|_| !self.by_sender.contains_key(&sender))?;
+        let (topic, ty) = self.template.as_ref()?;
+        if self.by_sender.contains_key(&sender) {
+            return None;
+        }
         if topic.offer_of(sender) == topic.offer() && self.by_sender.values().all(|index| *index != 0) {
             self.by_sender.insert(sender, 0);
             return None;

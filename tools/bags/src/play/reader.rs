@@ -1,4 +1,7 @@
-//! Reads bags ahead of time, in a thread of its own.
+//! Reads bags ahead of time in a thread of its own, and queues their messages for the player.
+//!
+//! A *round* is one pass through the bags. Each loop and each seek begins another round. A round that starts in the
+//! middle first queues the latched messages that a node would have received at that time.
 
 use super::checks;
 use super::control::{Control, Item};
@@ -23,7 +26,7 @@ const MAX_DAMAGE_REPORTS: usize = 10;
 /// A domain has room for 65,536 nodes and endpoints. The rest is for the player's services, and for subscriptions.
 const MAX_TOPICS: usize = 65_000;
 
-/// A step back of more than this many nanoseconds begins another episode. Files of one episode may overlap a little.
+/// A backward jump of more than this many ns begins another episode. Files of one episode may overlap a little.
 const MAX_OVERLAP_NS: u64 = 50_000_000;
 
 /// The same limit for the files of other recorders, which overlap by as much as their queues delay a message.
@@ -59,14 +62,13 @@ pub(super) struct Prefetcher {
     shared_histories: SharedHistories,
     /// A warning for the first round that skips messages.
     skip_warning: Option<String>,
-    /// The user knows that histories outlast a seek or a loop.
+    /// The user was warned that the publishers' histories outlast a seek or a loop.
     has_warned_of_histories: bool,
 }
 
-/// The player has ended, or the user has sought another time.
+/// The player has ended, or the user has requested a seek.
 struct Cancelled;
 
-/// The result of queueing an item for the player.
 type Queued = std::result::Result<(), Cancelled>;
 
 /// The times of the first and the last message of a bag.
@@ -80,7 +82,7 @@ impl Prefetcher {
         topics.overrides = overrides::read(options.profiles.as_deref())?;
         let mut merge = Merge::open(&bags, topics)?;
         let Some(times) = merge.times else {
-            // Reading finds out whether the files are damaged. A lost end comes last, and explains the rest.
+            // Read once to detect damage. A truncation is reported last, and explains the other problems.
             merge.next();
             let path = checks::named(options);
             let damage = merge.problems.last().map(ToString::to_string);
@@ -98,7 +100,7 @@ impl Prefetcher {
         checks::refuse_own_journals(&bags, &merge.topics, options)?;
         let (mut start, until) = checks::span(options, times)?;
         if start.is_none() && options.lock_step.is_some() {
-            // So the clock has the same ticks, whichever topics are played.
+            // Start at the bag's first message of any topic, so that the clock ticks do not depend on the selection.
             start = merge.timeline.ends.map(|(begin, _)| begin);
         }
         let prefetcher = Prefetcher {
@@ -153,16 +155,18 @@ impl Prefetcher {
             self.push(seek.map_or(Item::Begin(self.start), Item::Jump))?;
             self.queued_time = seek.or(self.start);
             let before = self.messages;
-            let skips = self.options.start_offset.is_some();
-            self.round(seek.or(self.start.filter(|_| skips)).unwrap_or(0))?;
+            let start = if self.options.start_offset.is_some() { self.start } else { None };
+            self.round(seek.or(start).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
                 self.queue_option_warnings(!self.merge.is_described)?;
                 if let more @ 1.. = self.problems.len().saturating_sub(MAX_DAMAGE_REPORTS) {
                     self.push(Item::Damage(format!("{more} more places are damaged")))?;
                 }
             }
-            // A round without messages ends the loop, which would otherwise spin.
-            if !self.options.repeats || seek.take().is_none() && self.messages == before {
+            // A round without messages ends the loop, which would otherwise spin. After a seek, that is no sign of an
+            // empty bag.
+            let was_seek = seek.take().is_some();
+            if !self.options.repeats || (!was_seek && self.messages == before) {
                 return self.push(Item::End);
             }
         }
@@ -250,7 +254,7 @@ impl Prefetcher {
         }
     }
 
-    /// Whether this is a latched message that another tool has repeated in a later file, with its first log time.
+    /// Whether this is a latched message that another tool has repeated in a later file, with its original log time.
     fn is_repeated(&self, topic: usize, time: u64) -> bool {
         let is_earlier = self.queued_time.is_some_and(|before| time < before);
         let is_latched = || self.merge.topics.list[topic].offer().durability == Durability::TransientLocal;
@@ -267,8 +271,10 @@ impl Prefetcher {
             self.push(Item::Jump(time))?;
         } else if time.saturating_sub(before) > MAX_GAP_NS {
             let offset = time.saturating_sub(self.merge.times.map_or(0, |(first, _)| first));
-            if let Some(note) = checks::gap(&self.options, time - before, offset).filter(|_| self.is_first_round) {
-                self.push(Item::Warning(note))?;
+            if self.is_first_round {
+                if let Some(note) = checks::gap(&self.options, time - before, offset) {
+                    self.push(Item::Warning(note))?;
+                }
             }
             if self.options.lock_step.is_some() {
                 self.push(Item::Jump(time))?;
@@ -301,7 +307,6 @@ impl Prefetcher {
         Ok(())
     }
 
-    /// Queues newly found topics, warnings and damage reports.
     fn queue_topics_and_warnings(&mut self) -> Queued {
         for problem in std::mem::take(&mut self.merge.topics.problems) {
             self.push(Item::Warning(problem))?;

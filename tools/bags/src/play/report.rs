@@ -15,7 +15,7 @@ pub enum PlayEvent {
     },
     /// A warning for the user. Playback continues.
     Warning(String),
-    /// Something unusual that is no problem.
+    /// Something unusual but harmless.
     Remark(String),
     /// The bag begins again.
     Again,
@@ -132,7 +132,7 @@ impl PlayerState {
     }
 
     pub(super) fn publish(self, context: &Context) {
-        // The note only explains. If shared memory is full, the playback reports that by itself.
+        // The note is only informational. If shared memory is full, publishing reports that anyway.
         let _ = context.write_note(Self::NOTE, self.word().as_bytes());
     }
 }

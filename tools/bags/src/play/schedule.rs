@@ -20,13 +20,12 @@ impl Schedule {
         Schedule { moment, time, rate, is_paused }
     }
 
-    /// The time of the bag at a moment.
     pub(super) fn time_at(&self, moment: Instant) -> u64 {
         let passed = moment.saturating_duration_since(self.moment).as_nanos() as f64;
-        // The cast from `f64` to `u64` saturates, so it cannot overflow.
         if self.is_paused {
             self.time
         } else {
+            // The cast from `f64` to `u64` saturates, so it cannot overflow.
             self.time.saturating_add((passed * self.rate) as u64)
         }
     }
@@ -47,8 +46,8 @@ impl Schedule {
         *self = Schedule { moment: moment.max(self.moment), time, rate, is_paused };
     }
 
-    /// Delays all later messages by `lost`, the time for which the process was stopped.
-    pub(super) fn hold(&mut self, lost: Duration) {
+    /// Delays all later messages by `lost`, the time for which the player was stopped or blocked.
+    pub(super) fn delay_by(&mut self, lost: Duration) {
         self.moment = self.moment.checked_add(lost).unwrap_or(self.moment);
     }
 
@@ -72,7 +71,7 @@ mod tests {
         let mut schedule = Schedule::new(100 * SECOND, begin, 1.0, false);
         assert_eq!(schedule.moment_of(107 * SECOND), Some(after(7)));
         assert_eq!(schedule.moment_of(3), Some(begin), "what is late is due at once");
-        schedule.hold(Duration::from_secs(3));
+        schedule.delay_by(Duration::from_secs(3));
         assert_eq!((schedule.moment_of(107 * SECOND), schedule.time_at(after(4))), (Some(after(10)), 101 * SECOND));
         let mut schedule = Schedule::new(100 * SECOND, begin, 1.0, false);
         schedule.change(after(2), 2.0, false);

@@ -7,10 +7,8 @@ use crate::services::server::Call;
 /// The name of the node that has these services in rosbag2.
 pub(super) const OWNER: &str = "rosbag2_player";
 
-/// The state that the service handlers use.
 pub(super) struct PlayerHandle {
     pub(super) control: Control,
-    /// The times of the first and the last message.
     pub(super) times: (u64, u64),
     /// The time at which the playback has started.
     pub(super) start: u64,
@@ -38,6 +36,7 @@ pub(super) static CALLS: [Call<PlayerHandle>; 10] = [
 ];
 
 impl PlayerHandle {
+    /// The current requests, once the player has applied them.
     fn now(&self) -> PlayRequests {
         self.control.confirm().0
     }
@@ -69,7 +68,8 @@ impl PlayerHandle {
 
     /// Plays `num_messages` messages during a pause. As in rosbag2, zero means the rest of the bag.
     fn burst(&self, request: &Fields) -> Fields {
-        let steps = Some(request.bits("num_messages")).filter(|steps| *steps > 0).unwrap_or(ALL_STEPS);
+        let requested = request.bits("num_messages");
+        let steps = if requested == 0 { ALL_STEPS } else { requested };
         Fields::of("actually_burst", Value::Bits(self.step(steps)))
     }
 

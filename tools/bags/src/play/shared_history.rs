@@ -1,7 +1,8 @@
-//! Finds the latched topics on which a late joiner may not get what it got live.
+//! Warns about latched topics on which a late joiner might receive other messages during playback than it did live.
 //!
-//! Messages whose publisher the bag does not name share one history. The recorded QoS profiles do not prove that a topic
-//! had only one publisher, because `ros2 bag` lists only those that it found first.
+//! If the bag does not name the publisher (*sender*) of a message, the player keeps all such messages in one history,
+//! where they can replace each other. The recorded QoS profiles do not prove that a topic had only one publisher,
+//! because `ros2 bag` lists only the publishers that it found first.
 
 use crate::read::message::Message;
 use crate::read::topics::Topic;
@@ -58,7 +59,8 @@ impl SharedHistories {
 }
 
 impl History {
-    /// Returns false if the message may replace another one.
+    /// Adds a message without a sender. Returns false if the history overflows, so that an older message may be
+    /// replaced.
     fn add(&mut self, topic: &Topic, message: &Message) -> bool {
         let offer = topic.offer();
         let times = self.times.entry(topic.key_of(&message.data)).or_default();

@@ -1,5 +1,5 @@
-//! The times that `/clock` has in a lock-step run: the periodic ones, and the log time of each message. So no message
-//! is ahead of the clock.
+//! Chooses the times (*ticks*) that `/clock` publishes in a lock-step run: the periodic ones, and also the log time of
+//! each message, so that no message is ahead of the clock.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ pub(super) struct Ticks {
     periodic: u64,
     /// The last tick since the restart.
     last: Option<u64>,
-    /// No tick has an earlier time.
+    /// A lower bound for all ticks. It is 1 after [`early`](Self::early), so that the clock never goes back to zero.
     earliest: u64,
 }
 
@@ -26,7 +26,8 @@ impl Ticks {
         self.last = None;
     }
 
-    /// The time for the nodes that need the clock before the first step. For ROS, a clock at zero has not started.
+    /// The time to publish before the first step. It is at least 1 ns, because ROS treats a clock at zero as not
+    /// started.
     pub(super) fn early(&mut self) -> u64 {
         self.earliest = 1;
         self.periodic.max(self.earliest)

@@ -1,8 +1,9 @@
-//! Chooses the version of its type with which a topic is played. A type may have changed between the recording and this
-//! machine, for example between ROS 1 and ROS 2, or between two ROS 2 distributions.
+//! Chooses the type hash with which a topic is played. A type may have changed between the recording and this machine,
+//! for example between ROS 1 and ROS 2, or between two ROS 2 distributions.
 //!
 //! A subscription matches only publishers with its own type hash. `ros2 bag play` always publishes the installed type,
-//! whatever the bytes are. This player does so unless it knows that the nodes could not read the bytes.
+//! whatever the bytes are. This player does the same, unless the installed type cannot decode the bytes, or the
+//! existing subscriptions want only the recorded version.
 
 use crate::decode::value::DecodeError;
 use crate::decode::Decoder;
@@ -49,7 +50,7 @@ pub(super) fn choose(
         None => Some(format!(
             "{changed}, and the bag does not say how. It is played as the installed type, so fields may be wrong"
         )),
-        // The names of fields have no capital letters in ROS 2.
+        // No warning if only the case of field names differs, because ROS 2 allows no capital letters in them.
         Some((old, new)) if with_fields(&old, |field| field.name.make_ascii_lowercase()).as_ref() == Some(&new) => None,
         Some(_) => Some(format!("{changed}. It is played as the installed type, which has the same layout{fields}")),
     };

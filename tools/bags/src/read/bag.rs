@@ -1,4 +1,8 @@
-//! The files of a bag, and their order.
+//! Finds the files of a bag, and their order.
+//!
+//! Normally `metadata.yaml` lists them. The list is corrected for renamed files, and for files that a killed recorder
+//! did not get to list. Without a usable list, all recordings in the folder are read. An "own" file is one that `shoal
+//! record` wrote. `custom_data` is the map in the metadata in which that recorder stores its losses.
 
 use super::custom_data;
 use super::listing::Listing;
@@ -17,7 +21,6 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-/// An error names at most this many of the bags in a folder.
 const MAX_NAMED_BAGS: usize = 5;
 
 /// The files that belong to a path that the user named: a folder with or without `metadata.yaml`, or a single file.
@@ -34,7 +37,7 @@ pub(crate) struct Bag {
     pub(crate) unlisted: Vec<PathBuf>,
     /// What `metadata.yaml` changes of the topics in the files, and what it counts.
     pub(crate) listing: Arc<Listing>,
-    /// Where the bag is not read as `metadata.yaml` has it, each as a sentence. A repair removes the causes.
+    /// One sentence for each way in which reading the bag deviates from `metadata.yaml`. A repair removes the causes.
     pub(crate) deviations: Vec<String>,
     custom_data: OnceLock<Node>,
 }
@@ -89,9 +92,13 @@ impl Bag {
         bag.unlisted = unlisted.into_iter().filter(|file| !later.contains(file)).cloned().collect();
         let is_outdated = !later.is_empty();
         listed.extend(later);
-        // rosbag2 writes `metadata.yaml` when it has closed the files, and `shoal record` while it writes them.
-        let last = listed.last().filter(|_| listed.iter().any(|file| is_own(file)));
-        match last.map_or(State::Closed, |last| state_of(last)) {
+        // rosbag2 writes `metadata.yaml` only after closing the files, but `shoal record` updates it while recording.
+        // The list is therefore outdated if the last file is open, and is not applied at all while that file grows.
+        let state = match listed.last() {
+            Some(last) if listed.iter().any(|file| is_own(file)) => state_of(last),
+            _ => State::Closed,
+        };
+        match state {
             State::Growing => {}
             state => {
                 let mut listing = Listing::new(&metadata, path, is_outdated || state == State::Open);
@@ -109,8 +116,8 @@ impl Bag {
         self.tracks.iter().flatten()
     }
 
-    /// The `custom_data` of the files, updated by that of their `metadata.yaml`. A single file of `shoal record` has
-    /// the `metadata.yaml` next to it.
+    /// The `custom_data` of the files, updated by that of `metadata.yaml`. For a single own file, the `metadata.yaml`
+    /// in the same folder is used.
     pub(crate) fn custom_data(&self) -> &Node {
         self.custom_data.get_or_init(|| {
             let mut found = if self.metadata.is_some() {
@@ -119,9 +126,10 @@ impl Bag {
             } else {
                 custom_data::of_files(self.files())
             };
-            let around = self.files().next().filter(|_| self.folder.is_none()).and_then(|file| metadata_around(file));
+            let around = if self.folder.is_none() { self.files().next() } else { None };
+            let around = around.and_then(|file| metadata_around(file));
             if let Some(metadata) = self.metadata.as_ref().or(around.as_ref()) {
-                // An overlap ends when the recorder removes a file, which the closed files cannot know.
+                // Only `metadata.yaml` knows whether snapshots still overlap: removing a file can end an overlap.
                 if let Node::Map(entries) = &mut found {
                     entries.retain(|(key, _)| key != SNAPSHOTS_OVERLAP);
                 }
@@ -132,11 +140,11 @@ impl Bag {
         })
     }
 
-    /// The first file of each gap in the numbers of `shoal record`.
+    /// The first missing file of each gap in the file numbers of `shoal record`.
     pub(crate) fn breaks_in_numbering(&self) -> Vec<PathBuf> {
         let mut files: Vec<_> = self.files().filter_map(|file| Some((name_and_number(file)?, file))).collect();
         files.sort();
-        // The other files that `metadata.yaml` lists may be renamed ones.
+        // Listed files without a number may be renamed parts, so a gap of that many files is not reported.
         let renamed = if self.metadata.is_some() { (self.files().count() - files.len()) as u64 } else { 0 };
         let mut missing = Vec::new();
         for (((name, number), file), ((next_name, next), _)) in files.iter().zip(files.iter().skip(1)) {
@@ -199,7 +207,7 @@ pub struct Files {
 }
 
 impl Files {
-    /// A sentence if one of these files has lost its end, and not because its recorder was killed.
+    /// A sentence if `file` is a truncated copy, rather than a file that a killed recorder left unclosed.
     pub fn short_copy(&self, file: &Contents) -> Option<String> {
         self.listing.counts.short_copy_of(file)
     }
@@ -234,7 +242,10 @@ pub(crate) fn is_empty(path: &Path) -> bool {
 
 /// The `metadata.yaml` next to a file of `shoal record`, if it describes the same recording.
 fn metadata_around(file: &Path) -> Option<Metadata> {
-    let (name, _) = name_and_number(file).filter(|_| file.is_file() && is_own(file))?;
+    let (name, _) = name_and_number(file)?;
+    if !file.is_file() || !is_own(file) {
+        return None;
+    }
     let metadata = Metadata::read(folder_of(file)).ok()??;
     let listed = metadata.files(folder_of(file));
     listed.iter().filter_map(|other| name_and_number(other)).any(|(other, _)| other == name).then_some(metadata)
@@ -275,6 +286,7 @@ fn loose(folder: &Path, recordings: Vec<PathBuf>) -> Result<Vec<Vec<PathBuf>>> {
     let mut files = journals(folder, 2)?;
     files.sort();
     let Some(first) = files.first().map(|file| folder_of(file).to_owned()) else {
+        // For a ROS 1 bag, `format::of` fails with advice on how to convert it.
         for old in entries(folder)?.iter().filter(|path| ends_with(path, &["bag"]) && path.is_file()) {
             format::of(old, &File::open(old).map_err(at("open", old))?)?;
         }
@@ -288,7 +300,7 @@ fn loose(folder: &Path, recordings: Vec<PathBuf>) -> Result<Vec<Vec<PathBuf>>> {
     Ok(files.chunk_by(|one, next| journal(one) == journal(next)).map(<[_]>::to_vec).collect())
 }
 
-/// The error for a folder without recordings. It names the last bags in the folder, as those of a black box.
+/// The error for a folder without recordings. If its subfolders are bags, as in a black box, it names the last few.
 fn no_bag(folder: &Path) -> Error {
     let mut bags = entries(folder).unwrap_or_default();
     bags.retain(|below| recordings(below).is_ok_and(|files| !files.is_empty()));
@@ -313,7 +325,7 @@ fn journals(folder: &Path, levels: u32) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Each listed file that is missing, with the unlisted file that has its start and its messages.
+/// Pairs each missing listed file with an unlisted file that has the same start time, and at least as many messages.
 fn renamed_files(folder: &Path, metadata: &Metadata, unlisted: &[&PathBuf]) -> Vec<(PathBuf, PathBuf)> {
     let mut renamed = Vec::new();
     if unlisted.is_empty() {
@@ -337,7 +349,7 @@ fn renamed_files(folder: &Path, metadata: &Metadata, unlisted: &[&PathBuf]) -> V
     renamed
 }
 
-/// The files that continue the `listed` ones. `shoal record` may have died before `metadata.yaml` had them.
+/// The files that continue the `listed` ones. `shoal record` may have died before it listed them.
 fn later_files(folder: &Path, metadata: &Metadata, listed: &[PathBuf]) -> Vec<PathBuf> {
     let next = |file: &PathBuf| numbered(file, 1).filter(|next| is_own(next) && !listed.contains(next));
     let later: Vec<_> = std::iter::successors(listed.last().and_then(next), next).collect();

@@ -16,14 +16,12 @@ const MAX_BUFFERED_CHUNK_BYTES: u64 = 256 << 20;
 /// Messages outside of chunks are collected into one batch until the batch has this many bytes.
 const BATCH_BYTES: u64 = 4 << 20;
 
-/// Messages that were read together.
 #[derive(Default)]
 pub(super) struct Batch {
     /// Sorted by log time.
     pub(super) messages: Vec<Message>,
     /// The file offset at which the next batch begins.
     pub(super) next: u64,
-    /// The damage that was found while this batch was read.
     pub(super) problems: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
@@ -71,7 +69,8 @@ impl Batch {
         Ok(batch)
     }
 
-    /// Reads a chunk, or only steps into it if it is too long to buffer. Returns the offset of the next record to read.
+    /// Reads a chunk. If it is too long to buffer, only its header is skipped, and the caller reads its records one by
+    /// one. Returns the offset of the next record to read.
     fn enter(&mut self, source: &OpenMcap, frame: &Frame, channels: &mut Channels<'_>) -> Result<u64> {
         let Some((header, data)) = chunk_header(source, frame)? else {
             self.add_trouble(format!("the chunk at byte {} cannot be read", frame.start));
@@ -138,6 +137,7 @@ impl Batch {
                 self.size += MESSAGE_FIELDS + data.len() as u64;
                 self.messages.push(Message { place, sender, ..Message::new(header, topic, data) });
             }
+            // The channel is known, but its topic is not selected.
             Some(None) => {}
             None => self.add_trouble(format!("no topic is known for the messages of channel {}", header.channel_id)),
         }

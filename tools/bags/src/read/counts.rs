@@ -1,4 +1,4 @@
-//! Finds out whether a bag lacks messages that its recorder has written.
+//! Detects truncated copies (*short copies*) of a bag, by comparing its files with the counts in `metadata.yaml`.
 
 use super::metadata::{folder_of, Metadata};
 use super::numbered::{name_and_number, numbered, recording_of, state_of, State};
@@ -17,8 +17,8 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    /// rosbag2 has written wrong counts for single files, and users take files and topics out of the lists. So the total
-    /// is the lowest of those that the bag, its files and its topics have.
+    /// rosbag2 has written wrong counts for single files, and users remove files and topics from the lists. The total
+    /// is therefore the lowest of three: the bag's own count, the sum over its files, and the sum over its topics.
     pub(super) fn of_bag(metadata: &Metadata, folder: &Path) -> Counts {
         let of_files: BTreeMap<_, _> =
             metadata.totals_of_files(folder).into_iter().map(|(file, (_, count))| (file, count)).collect();
@@ -35,8 +35,9 @@ impl Counts {
 
     /// For a file that is named alone: what the `metadata.yaml` next to it counts of that file.
     pub(super) fn of_file(path: &Path) -> Option<Counts> {
-        // A closed part has no count to meet, so `BAG/*` need not read `metadata.yaml` for each file.
-        if !path.is_file() || name_and_number(path).is_some_and(|(_, it)| it > 0) && state_of(path) != State::Open {
+        // A closed file that is not the first needs no count, so `BAG/*` does not read `metadata.yaml` for each file.
+        let is_later_file = name_and_number(path).is_some_and(|(_, number)| number > 0);
+        if !path.is_file() || (is_later_file && state_of(path) != State::Open) {
             return None;
         }
         let folder = folder_of(path);
@@ -44,12 +45,13 @@ impl Counts {
         let Counts { of_files, total } = Counts::of_bag(&metadata, folder);
         let count = *of_files.get(&folder.join(path.file_name()?))?;
         let is_whole_bag = metadata.files(folder).len() == 1;
-        let total = total.filter(|_| is_whole_bag).map(|(_, total)| (path.to_owned(), total));
+        let total = if is_whole_bag { total.map(|(_, total)| (path.to_owned(), total)) } else { None };
         Some(Counts { of_files: BTreeMap::from([(path.to_owned(), count)]), total })
     }
 
-    /// A sentence if a file without its end, which has `readable` messages, was not left so by a killed recorder. That
-    /// recorder has counted no more than it has written, and has closed each file before it has written to the next.
+    /// A sentence if an unclosed file with `readable` messages is a short copy. A killed recorder also leaves an
+    /// unclosed file. But it never counts more messages than it has written, and closes each file before writing to the
+    /// next.
     pub(crate) fn short_copy(&self, file: &Path, readable: u64) -> Option<String> {
         let evidence = match self.of_files.get(file) {
             Some(listed) if *listed > readable => {
@@ -91,7 +93,10 @@ impl Counts {
         expected: usize,
     ) -> Option<String> {
         let counts: Vec<_> = files.filter(|file| file.is_whole()).map(Contents::messages).collect();
-        self.shortfall(counts.iter().sum()).filter(|_| counts.len() == expected)
+        if counts.len() != expected {
+            return None;
+        }
+        self.shortfall(counts.iter().sum())
     }
 }
 

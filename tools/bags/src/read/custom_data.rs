@@ -1,4 +1,5 @@
-//! The `custom_data` of a bag, in which `shoal record` stores its losses and the QoS of later publishers.
+//! Reads and merges `custom_data`, the map in a bag's metadata in which `shoal record` stores its losses and the QoS of
+//! later publishers.
 //!
 //! `metadata.yaml` has the entries for the whole recording. Each file has those up to its own end.
 
@@ -13,13 +14,13 @@ use std::path::{Path, PathBuf};
 
 pub(crate) const KEY: &str = "custom_data";
 
-/// The metadata record with which a repair marks a file that had corrupted bytes, or was a short copy.
+/// The metadata record with which a repair marks a file that had corrupted bytes, or was a truncated copy.
 pub(crate) const REPAIR_RECORD: &str = "shoal repair";
 
-/// The last of the reasons with which a repair marks `metadata.yaml`. The recorder's own reasons do not include it.
+/// A repair appends this to the `incomplete` entry of `metadata.yaml`. The recorder never does, so it marks a repair.
 pub(crate) const REPAIR_ADVICE: &str = "if you copy a file again, also copy or delete metadata.yaml";
 
-/// The `custom_data` in these files. The files of one recording have running totals, and recordings add up.
+/// The `custom_data` in these files. Within a recording, counts are running totals. Different recordings are summed.
 pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node {
     let mut recordings = BTreeMap::new();
     for file in files {
@@ -56,6 +57,8 @@ pub(crate) fn update(data: &mut Node, newer: &Node) {
     combine(data, newer, u64::max);
 }
 
+/// Merges `more` into `data`. Loss counts go through `combine_counts`, reasons accumulate, and other values are
+/// replaced.
 fn combine(data: &mut Node, more: &Node, combine_counts: fn(u64, u64) -> u64) {
     // A recorder may lose messages of thousands of topics, so the keys are not searched one by one.
     let mut entries = data.entries().to_vec();

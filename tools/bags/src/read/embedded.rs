@@ -68,7 +68,7 @@ fn in_file(file: &File) -> Option<Embedded> {
     Some(Embedded { record: newest_first.next()?, is_update: newest_first.next().is_some() })
 }
 
-/// Decompresses a file of `shoal record` to its end. Other files count no losses, so their beginning is enough.
+/// Decompresses a file of `shoal record` to its end. Other recorders store no losses, so their first record suffices.
 fn in_stream(mut from: impl Read) -> Option<Embedded> {
     let mut magic = [0; mcap::MAGIC.len()];
     from.read_exact(&mut magic).ok().filter(|()| magic == mcap::MAGIC)?;

@@ -1,4 +1,4 @@
-//! Warnings of what bags lack or have twice, as far as their folders and their `custom_data` show it.
+//! Warns about missing or duplicated messages, based on a bag's file list and the `custom_data` in its metadata.
 
 use super::bag::{recordings_among, Bag};
 use crate::record::losses::Losses;
@@ -10,8 +10,10 @@ pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<S
     let is_merged = bags.iter().map(|bag| bag.tracks.len()).sum::<usize>() > 1;
     let mut warnings = Vec::new();
     for (bag, custom_data) in recordings_among(bags) {
-        let folder = bag.folder.as_ref().filter(|_| bags.len() > 1);
-        let subject = folder.map_or("the bag".into(), |folder| format!("the bag {}", folder.display()));
+        let subject = match &bag.folder {
+            Some(folder) if bags.len() > 1 => format!("the bag {}", folder.display()),
+            _ => "the bag".into(),
+        };
         let Losses { dropped, failed } = Losses::of_custom_data(&custom_data);
         let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
         for (name, why) in dropped.chain(failed).filter(|(name, _)| is_selected(name)) {
@@ -30,7 +32,7 @@ pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<S
     warnings
 }
 
-/// The warnings that concern all topics of a bag, which they call `name`.
+/// The warnings that concern all topics of a bag. `name` is how they refer to the bag.
 pub(crate) fn of_whole_bag(bag: &Bag, custom_data: &Node, name: &str) -> Vec<String> {
     let mut warnings = bag.deviations.clone();
     let reason = custom_data.at(INCOMPLETE).text();

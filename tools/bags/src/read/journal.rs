@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 /// A journal file has one topic, which gets this channel ID.
 const CHANNEL: u16 = 1;
 
-/// A journal file whose messages are being read.
 pub(crate) struct Journal {
     path: PathBuf,
     file: JournalFile,
@@ -53,7 +52,8 @@ impl Journal {
 
     /// Finds the time range of the messages. A journal has no index, so this reads the whole file.
     pub(super) fn survey(mut self) -> Result<Survey> {
-        let (mut times, failed) = (None, at("read", &self.path));
+        let mut times = None;
+        let failed = at("read", &self.path);
         while let Some((header, _)) = self.next_whole(&mut Vec::new()).map_err(&failed)? {
             times = span(times, Some((header.log_time, header.log_time)));
         }
@@ -64,16 +64,16 @@ impl Journal {
     pub(crate) fn next_whole(&mut self, faults: &mut Vec<String>) -> std::io::Result<Option<(MessageHeader, Vec<u8>)>> {
         while let Some(JournalMessage { number, source_timestamp, data }) = self.file.next_message()? {
             let after = number.saturating_add(1);
-            let damaged = std::mem::replace(&mut self.expected, after)..if data.is_some() { number } else { after };
+            let damaged = self.expected..if data.is_some() { number } else { after };
+            self.expected = after;
             if !damaged.is_empty() {
                 faults.push(format!("the messages from number {} to {} are damaged", damaged.start, damaged.end - 1));
             }
             if let Some(data) = data {
-                let (log_time, sequence) = (u64::try_from(source_timestamp).unwrap_or(0), number as u32);
-                return Ok(Some((
-                    MessageHeader { channel_id: CHANNEL, sequence, log_time, publish_time: log_time },
-                    data,
-                )));
+                let log_time = u64::try_from(source_timestamp).unwrap_or(0);
+                let sequence = number as u32;
+                let header = MessageHeader { channel_id: CHANNEL, sequence, log_time, publish_time: log_time };
+                return Ok(Some((header, data)));
             }
         }
         Ok(None)

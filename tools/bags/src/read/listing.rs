@@ -1,4 +1,4 @@
-//! Which description of a topic wins: that of `metadata.yaml`, or that of a file.
+//! Applies a user's edits of `metadata.yaml` to the topics that are stored in a bag's files.
 //!
 //! rosbag2 creates its publishers from `metadata.yaml` alone, and takes only topic names and bytes from the files. So
 //! users edit that file to correct a type, to change a QoS profile or to leave out a topic. Every reader asks
@@ -64,7 +64,7 @@ impl Listing {
         Listing { topics, may_lack_topics, counts: Counts::of_bag(metadata, folder) }
     }
 
-    /// For a file that is named alone. Its topics stay as they are.
+    /// For a single file that the user named. Its topics are not edited.
     pub(crate) fn of_file(path: &Path) -> Listing {
         Listing { counts: Counts::of_file(path).unwrap_or_default(), ..Listing::default() }
     }
@@ -136,9 +136,12 @@ impl Listing {
 /// The schema of a channel whose type the user has corrected. If that type is installed, the schema has no definition,
 /// so readers use the installed one. Otherwise it has the file's definition under the new name.
 fn retyped(stored: Option<&Schema>, type_name: &str) -> Schema {
-    let definition = stored.filter(|_| installed::hash(type_name).is_none()).and_then(|(header, text)| {
+    let definition = stored.and_then(|(header, text)| {
+        if text.is_empty() || installed::hash(type_name).is_some() {
+            return None;
+        }
         let model = types::recorded_model(&full_type_name(&header.name), &header.encoding, text)?;
-        idl::text(&types::renamed(&model, type_name)?).filter(|_| !text.is_empty())
+        idl::text(&types::renamed(&model, type_name)?)
     });
     let header = SchemaHeader {
         id: stored.map_or(0, |(header, _)| header.id),

@@ -1,7 +1,9 @@
-//! Finds in the indexes of MCAP files how far before the start each latched topic has to be read.
+//! Uses the indexes of MCAP files to find how far before the playback's start each latched topic has to be read.
 //!
-//! The search goes backwards, and counts the messages of a topic until they fill its history. It may skip any file or
-//! index, because counting too few messages only makes the player read more.
+//! The search goes backwards, and counts the messages of a topic until they fill its history. All older messages were
+//! replaced by then, and need not be read. Any file or index may be skipped, because counting too few messages only
+//! makes the player read more. Files of `shoal record` ("own" files) begin with repeated copies of all latched
+//! messages.
 
 use super::numbered::is_own;
 use super::outline::Outline;
@@ -10,13 +12,14 @@ use super::topics::{Channels, ReplacedBefore, Topics};
 use mcap::records::{ChunkIndex, Record};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For some chunks: the log time at which each begins, and its number of a topic's messages before the start.
+/// For each counted chunk: its first log time, and how many messages of a topic it has before the start.
 type Counted = Vec<(u64, u64)>;
 
-/// A search through the files of one track.
+/// A search through one track, which is a sequence of files that are read one after the other.
 pub(super) struct Lookback {
     /// How many more messages each topic needs, by its index.
     missing: BTreeMap<usize, u64>,
+    /// The result: for each topic, the log time before which its messages can be skipped.
     pub(super) replaced_before: ReplacedBefore,
     /// What was counted of each topic in the files of other recorders.
     counted: BTreeMap<usize, Counted>,
@@ -43,21 +46,29 @@ impl Lookback {
             let Some(missing) = self.missing.get_mut(&number) else { continue };
             let topic = &channels.topics.list[number];
             let replaced_before = if is_own {
-                let Some(history) = outline.histories.get(channel).filter(|_| topic.has_recorded_qos()) else {
+                let Some(history) = outline.histories.get(channel) else { continue };
+                if !topic.has_recorded_qos() {
                     continue;
-                };
+                }
                 let mut needed = if topic.keys.is_some() { u64::MAX } else { history.depth.into() };
-                // The file repeats what earlier files have, so the search ends here, unless it needs the originals.
+                // The file repeats the latched messages of earlier files, so the search ends here. Messages that expire
+                // are an exception: a repeated copy has a later log time, so only the original shows the age.
                 let (first_chunk, repeated) = outline.repeated;
                 let is_usable =
                     |chunk: &&ChunkIndex| !history.expires || repeated == 0 || chunk.chunk_start_offset != first_chunk;
                 let counted =
                     count_back(source, outline.earlier.iter().filter(is_usable), *channel, start, &mut needed);
-                earliest(&counted).filter(|_| !history.expires || needed == 0)
+                if history.expires && needed > 0 {
+                    continue;
+                }
+                earliest(&counted)
             } else if outline.repeated.1 == 0 {
                 let counted = self.counted.entry(number).or_default();
                 counted.extend(count_back(source, outline.earlier.iter(), *channel, start, missing));
-                earliest(counted).filter(|_| *missing == 0)
+                if *missing > 0 {
+                    continue;
+                }
+                earliest(counted)
             } else {
                 // Another tool has rewritten the file, so any of its messages may be a repeated one.
                 continue;
@@ -69,8 +80,8 @@ impl Lookback {
         }
     }
 
-    /// Combines the searches through tracks of other recorders. These name no publishers, so their messages share one
-    /// history for each topic, and replace each other.
+    /// Combines the searches through tracks of other recorders. Their files do not identify publishers, so all messages
+    /// of a topic share one history, and replace each other.
     pub(super) fn share(searches: &mut [&mut Lookback], topics: &Topics) {
         let mut all: BTreeMap<usize, Counted> = BTreeMap::new();
         for (topic, counted) in searches.iter().flat_map(|search| &search.counted) {

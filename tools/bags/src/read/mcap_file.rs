@@ -12,13 +12,11 @@ use crate::file::items::{check_size, Items};
 use mcap::records::op;
 use std::sync::Arc;
 
-/// An MCAP file whose messages are being read.
 pub(super) struct McapFile {
     source: Arc<OpenMcap>,
     known: FileChannels,
     outline: Outline,
     order: Order,
-    /// How many messages were returned.
     returned: u64,
 }
 
@@ -46,7 +44,7 @@ impl McapFile {
     /// Reports missing messages and a missing footer. Called after the last message.
     fn finish(&self, problems: &mut Vec<ReadProblem>) {
         let path = self.source.path.display();
-        let count = self.outline.count.filter(|_| !self.outline.has_left_out);
+        let count = if self.outline.has_skipped_chunks { None } else { self.outline.count };
         if let Some(missing @ 1..) = count.and_then(|count| count.checked_sub(self.order.seen)) {
             problems.push(ReadProblem::Damage(format!("{path}: {missing} messages are missing")));
         }
@@ -71,11 +69,12 @@ impl Messages for McapFile {
         problems.extend(found.map(|what| ReadProblem::Damage(format!("{}: {what}", path.display()))));
         match next {
             Ok(Some(mut message)) => {
-                // The recorder writes the repeated messages to the first chunk. Other tools may spread them over
-                // several.
+                // A file begins with repeated latched messages of earlier files. `shoal record` writes them to the
+                // first chunk, but other tools may spread them over several chunks.
                 let (first_chunk, repeated) = self.outline.repeated;
                 let (chunk, number) = message.place;
-                message.may_be_repeated = chunk == first_chunk && number < repeated || self.returned < repeated.into();
+                let is_in_first_chunk = chunk == first_chunk && number < repeated;
+                message.may_be_repeated = is_in_first_chunk || self.returned < repeated.into();
                 self.returned += 1;
                 return Some(message);
             }

@@ -1,7 +1,7 @@
 //! Merges the messages of several bags by log time. Messages with equal times keep the order of the bags.
 //!
-//! The files of a track are read one after the other. A track is opened when its first message is due, so only files
-//! that overlap in time are open together.
+//! A *track* is a list of files that are read one after the other. A track is opened when its first message is due, so
+//! only files that overlap in time are open together.
 
 use super::bag::{recordings_among, Bag};
 use super::listing::Listing;
@@ -50,14 +50,13 @@ pub(crate) struct Merge {
 pub(crate) struct Timeline {
     /// The log times at which reading begins and ends, whichever topics are selected.
     pub(crate) ends: Option<(u64, u64)>,
-    /// The largest step back from the end of a file to the start of the next one, in ns.
+    /// The largest backward jump from the end of a file to the start of the next one, in ns.
     pub(crate) step_back: u64,
 }
 
-/// Files that are read one after the other.
 #[derive(Default)]
 struct Track {
-    /// Each file with the topics of its bag's `metadata.yaml`.
+    /// Each file, with the edits that its bag's `metadata.yaml` makes to its topics.
     files: Vec<(PathBuf, Arc<Listing>)>,
     /// No message of the track has an earlier log time.
     first: u64,
@@ -69,7 +68,7 @@ struct Track {
 }
 
 impl Track {
-    /// Finds the latched messages that later ones have replaced by the start. Reading reports the unreadable files.
+    /// Finds the latched messages that newer ones replaced before the start. Unreadable files are reported later.
     fn look_back(&self, topics: &mut Topics) -> Lookback {
         let mut lookback = Lookback::new(topics);
         for (path, listing) in self.files.iter().rev() {
@@ -117,7 +116,7 @@ impl Merge {
         for (_, custom_data) in recordings_among(bags) {
             merge.topics.custom_data.extend_from_slice(custom_data.entries());
         }
-        // `BAG/*` names each file both alone and through `metadata.yaml`, whose topics then count.
+        // `BAG/*` names each file both directly and through `metadata.yaml`. The latter's edits apply to both.
         let mut listings = BTreeMap::new();
         for bag in bags.iter().filter(|bag| bag.folder.is_some()) {
             listings.extend(bag.files().map(|path| (real_path(path), bag.listing.clone())));
@@ -138,7 +137,8 @@ impl Merge {
         known: &mut BTreeSet<PathBuf>,
     ) -> Result<()> {
         check_compression(bag)?;
-        let (mut failure, mut is_readable) = (None, false);
+        let mut failure = None;
+        let mut is_readable = false;
         let mut counts = Vec::new();
         for files in &bag.tracks {
             let listing_of = |path: &Path| listings.get(&real_path(path)).unwrap_or(&bag.listing).clone();
@@ -163,8 +163,10 @@ impl Merge {
                 times = span(times, survey.times);
                 self.is_described = self.is_described && survey.is_described;
                 let Some((first, last)) = survey.times else { continue };
-                if let Some((_, end)) = ends.filter(|_| survey.is_described) {
-                    self.timeline.step_back = self.timeline.step_back.max(end.saturating_sub(first));
+                if survey.is_described {
+                    if let Some((_, end)) = ends {
+                        self.timeline.step_back = self.timeline.step_back.max(end.saturating_sub(first));
+                    }
                 }
                 ends = Some((ends.map_or(first, |(begin, _)| begin), last));
             }
@@ -177,15 +179,20 @@ impl Merge {
             let messages = counts.into_iter().fold(0, u64::saturating_add);
             self.topics.problems.extend(bag.listing.counts.shortfall(messages));
         }
-        failure.filter(|_| !is_readable).map_or(Ok(()), Err)
+        match failure {
+            Some(error) if !is_readable => Err(error),
+            _ => Ok(()),
+        }
     }
 
     fn survey(&mut self, path: &Path, metadata: Option<&Metadata>, listing: &Arc<Listing>) -> Result<Survey> {
         let is_packed = packed::is_packed(path);
         // Decompressing every file of a long bag would delay playback, so the times come from `metadata.yaml`.
-        if let Some(times) = metadata.and_then(Metadata::times).filter(|_| is_packed && self.unpacked.is_some()) {
-            self.topics.has_repeats = true;
-            return Ok(Survey { times: Some(times), is_described: false, messages: None });
+        if is_packed && self.unpacked.is_some() {
+            if let Some(times) = metadata.and_then(Metadata::times) {
+                self.topics.has_repeats = true;
+                return Ok(Survey { times: Some(times), is_described: false, messages: None });
+            }
         }
         let store = Store::open(path)?;
         if is_packed && self.unpacked.is_none() {
@@ -194,8 +201,8 @@ impl Merge {
         store.survey(&mut self.topics, listing)
     }
 
-    /// Restarts reading at a log time, after the latched messages from before it. With `has_episodes`, the log times
-    /// begin again, so a later log time does not mean a later message.
+    /// Restarts reading at a log time. The latched messages from before that time come first. With `has_episodes`, a
+    /// later log time does not imply a later message, so none of them can be skipped as replaced.
     pub(crate) fn start_at(&mut self, start: u64, has_episodes: bool) {
         self.topics.start = start;
         for track in &mut self.tracks {
@@ -243,7 +250,8 @@ impl Merge {
         }
     }
 
-    /// Whether a latched message has to be skipped. Warns of other messages that two tracks have.
+    /// Whether this is a repeated copy of a latched message, which is skipped. Warns if two tracks share other
+    /// messages.
     fn is_repeated(&mut self, track: usize, message: &Message) -> bool {
         let topic = &self.topics.list[message.topic];
         if message.sender.is_some() {
@@ -260,7 +268,6 @@ impl Merge {
         false
     }
 
-    /// The next message of a track.
     fn read(&mut self, number: usize) -> Option<Message> {
         let track = &mut self.tracks[number];
         loop {

@@ -5,7 +5,6 @@ use crate::file::sender::Sender;
 use mcap::records::{Channel, MessageHeader, Record, SchemaHeader};
 use std::collections::BTreeMap;
 
-/// A message that was read from a bag.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Message {
     /// The log time, in nanoseconds since 1970.

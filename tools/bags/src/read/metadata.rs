@@ -6,13 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-/// The file name of a bag's metadata.
 pub(crate) const NAME: &str = "metadata.yaml";
 
 /// The only top-level key of `metadata.yaml`.
 pub(crate) const TOP: &str = "rosbag2_bagfile_information";
 
-/// The parsed `metadata.yaml` of a bag.
 pub(crate) struct Metadata(pub(crate) Document);
 
 impl Metadata {
@@ -25,6 +23,7 @@ impl Metadata {
             Ok(text) if text.trim_matches(|c: char| c == '\0' || c.is_whitespace()).is_empty() => Ok(None),
             Ok(text) => Metadata::parse(&text).map_err(wrong),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            // The file is not UTF-8, so an editor may have saved it in another encoding.
             Err(error) if error.kind() == ErrorKind::InvalidData => {
                 let edited = yaml::read_edited_text(&path).ok().and_then(|text| Metadata::parse(&text).ok()?);
                 edited.map(Some).ok_or_else(|| wrong(error.to_string()))
@@ -35,7 +34,8 @@ impl Metadata {
 
     pub(crate) fn parse(text: &str) -> std::result::Result<Option<Metadata>, String> {
         let metadata = Metadata(yaml::parse(text)?);
-        Ok(Some(metadata).filter(|metadata| !metadata.0.root.at(TOP).entries().is_empty()))
+        let is_rosbag2 = !metadata.0.root.at(TOP).entries().is_empty();
+        Ok(is_rosbag2.then_some(metadata))
     }
 
     /// The value of a key below [`TOP`].

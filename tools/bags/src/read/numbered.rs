@@ -1,4 +1,4 @@
-//! Recognizes the numbered files of `shoal record` by their names and their headers, and whether they are closed.
+//! Recognizes the files `NAME_N.mcap` of `shoal record`: their numbers, their recording, and whether they are closed.
 
 use crate::check::summary::footer;
 use crate::file::bag::{OWN_RECORD, RECORDING};
@@ -22,7 +22,7 @@ pub(crate) fn numbered(file: &Path, step: i64) -> Option<PathBuf> {
     Some(file.with_file_name(format!("{name}_{number}.mcap")))
 }
 
-/// What the files of one recording have in common.
+/// Identifies the recording to which a file belongs.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Recording {
     Id(String),
@@ -40,7 +40,10 @@ pub(crate) fn recording_of(file: &Path) -> Recording {
 
 /// The value of `key` in the record `name`, among the metadata records that follow the header of a file.
 pub(super) fn leading_entry(path: &Path, name: &str, key: &str) -> Option<String> {
-    let file = path.is_file().then(|| File::open(path))?.ok()?;
+    if !path.is_file() {
+        return None;
+    }
+    let file = File::open(path).ok()?;
     let mut from: Box<dyn Read> = match FileCompression::of(&file).ok()? {
         Some(packing) => unpacked(&file, packing).ok()?,
         None => Box::new(file),
@@ -74,7 +77,10 @@ pub(crate) fn is_own(path: &Path) -> bool {
     let header = || {
         let file = File::open(path).ok()?;
         let frame = Frame::read(&file, mcap::MAGIC.len() as u64, file.metadata().ok()?.len()).ok()??;
-        (frame.opcode == op::HEADER).then(|| frame.parse(&file).ok()).flatten().flatten()
+        if frame.opcode != op::HEADER {
+            return None;
+        }
+        frame.parse(&file).ok()?
     };
     matches!(header(), Some(Record::Header(header)) if header.library.starts_with(LIBRARY_PREFIX))
 }
@@ -83,7 +89,6 @@ pub(super) fn ends_with(path: &Path, endings: &[&str]) -> bool {
     path.extension().is_some_and(|end| endings.iter().any(|ending| end == *ending))
 }
 
-/// Whether the recorder has finished a file.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum State {
     Growing,
@@ -92,7 +97,7 @@ pub(super) enum State {
     Closed,
 }
 
-/// The state of a file of `shoal record`. A file that cannot be opened has no topics, so it counts as closed.
+/// The state of a file of `shoal record`. A file that cannot be opened adds no topics, so it counts as closed.
 pub(super) fn state_of(path: &Path) -> State {
     let Ok(file) = File::open(path) else { return State::Closed };
     if fs::is_locked(&file).unwrap_or(false) {

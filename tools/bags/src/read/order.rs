@@ -1,6 +1,7 @@
 //! Sorts the messages of one MCAP file by log time. Messages with equal times keep the order of the file.
 //!
-//! Ranges of the file that overlap in time are read concurrently. Each open range has one chunk in memory.
+//! The file is divided into byte ranges, each of which is already in time order. Ranges that overlap in time are
+//! merged, and each open range has one chunk in memory.
 
 use super::batch::Batch;
 use super::message::Message;
@@ -14,10 +15,8 @@ use std::sync::Arc;
 /// The most message bytes that all open ranges hold together. Beyond this, some messages are returned out of order.
 const MAX_OPEN_BYTES: usize = 256 << 20;
 
-/// The most ranges that are open at the same time.
 const MAX_RANGES: usize = 1024;
 
-/// A range that is being read.
 struct OpenRange {
     range: Range,
     /// The buffered messages of the range. Never empty.
@@ -25,13 +24,11 @@ struct OpenRange {
     size: usize,
 }
 
-/// Returns the messages of an MCAP file in the order of their log times.
 pub(super) struct Order {
     source: Arc<OpenMcap>,
     /// The ranges that are not open yet, sorted by the time of their first message.
     closed: VecDeque<Range>,
     open: Vec<OpenRange>,
-    /// The damage found so far.
     pub(super) problems: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
@@ -52,15 +49,14 @@ impl Order {
             let soonest = (0..self.open.len()).min_by_key(|at| key(&self.open[*at]));
             let time = soonest.and_then(|at| self.open[at].messages.front()).map(|message| message.time);
             let size: usize = self.open.iter().map(|open| open.size).sum();
-            let has_room = self.open.is_empty() || size < MAX_OPEN_BYTES && self.open.len() < MAX_RANGES;
+            let has_room = self.open.is_empty() || (size < MAX_OPEN_BYTES && self.open.len() < MAX_RANGES);
             let is_due = |range: &&Range| has_room && time.is_none_or(|time| range.first <= time);
             let is_overtaken = !has_room && self.closed.front().is_some_and(|range| Some(range.first) < time);
-            if is_overtaken && !std::mem::replace(&mut self.has_warned, true) {
+            if is_overtaken && !self.has_warned {
+                self.has_warned = true;
                 let path = self.source.path.display();
-                channels
-                    .topics
-                    .problems
-                    .push(format!("{path}: too many chunks overlap in time, so messages are out of order"));
+                let warning = format!("{path}: too many chunks overlap in time, so messages are out of order");
+                channels.topics.problems.push(warning);
             }
             if let Some(range) = self.closed.front().filter(is_due).copied() {
                 self.closed.pop_front();

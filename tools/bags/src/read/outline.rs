@@ -6,6 +6,7 @@ use super::source::{chunk_header, message_time, OpenMcap};
 use super::topics::Channels;
 use crate::check::summary::footer;
 use crate::file::histories::{Histories, History};
+use crate::file::index::span;
 use crate::file::items::MAX_KEPT_BYTES;
 use crate::file::records::repeated;
 use mcap::records::{op, ChunkIndex, Record};
@@ -25,7 +26,6 @@ pub(super) struct Range {
     pub(super) to: u64,
 }
 
-/// The layout of an MCAP file.
 #[derive(Default)]
 pub(super) struct Outline {
     /// The ranges that hold selected messages, in file order.
@@ -34,13 +34,12 @@ pub(super) struct Outline {
     pub(super) times: Option<(u64, u64)>,
     /// The offset of the first chunk, and how many messages at its start are repeated from an earlier file.
     pub(super) repeated: (u64, u32),
-    /// The indexed chunks that begin before the start and may have selected messages, in file order.
+    /// The indexed chunks that begin before the playback's start and may have selected messages, in file order.
     pub(super) earlier: Vec<ChunkIndex>,
     /// What `shoal record` has stored about the file's latched channels.
     pub(super) histories: BTreeMap<u16, History>,
     /// The offsets of the chunks and single messages that claim more than [`MAX_KEPT_BYTES`].
     pub(super) long_records: Vec<u64>,
-    /// Whether the writer closed the file.
     pub(super) is_closed: bool,
     /// Whether all topics of the file are known.
     pub(super) is_described: bool,
@@ -48,8 +47,7 @@ pub(super) struct Outline {
     pub(super) count: Option<u64>,
     /// A chunk was skipped after the last range, so that range must not be extended.
     has_gap: bool,
-    /// Whether any chunk is skipped.
-    pub(super) has_left_out: bool,
+    pub(super) has_skipped_chunks: bool,
     has_chunk: bool,
 }
 
@@ -84,7 +82,9 @@ impl Outline {
         footer: u64,
         channels: &mut Channels<'_>,
     ) -> Result<Option<Outline>> {
-        let (mut at, mut known) = (summary, mcap::MAGIC.len() as u64);
+        let mut at = summary;
+        // The data section is accounted for up to this offset.
+        let mut known = mcap::MAGIC.len() as u64;
         while at < footer {
             let Some(frame) = source.frame(at)? else { return Ok(None) };
             match frame.opcode {
@@ -134,13 +134,13 @@ impl Outline {
         }
         // An end time of 0 means either an empty chunk or messages that all have time 0, so it is ignored.
         if last != 0 {
-            self.extend_times(first, last);
+            self.times = span(self.times, Some((first, last)));
         }
         if is_wanted {
             self.add(Range { first, last, from, to });
         } else {
             self.has_gap = true;
-            self.has_left_out = true;
+            self.has_skipped_chunks = true;
         }
     }
 
@@ -150,16 +150,12 @@ impl Outline {
         }
     }
 
-    fn extend_times(&mut self, first: u64, last: u64) {
-        let (start, end) = self.times.unwrap_or((first, last));
-        self.times = Some((start.min(first), end.max(last)));
-    }
-
     /// Extends the last range by `new` if `new` follows it in time. Otherwise begins another range.
     fn add(&mut self, new: Range) {
-        let (has_room, has_gap) = (self.ranges.len() < MAX_RANGES, std::mem::take(&mut self.has_gap));
+        let has_room = self.ranges.len() < MAX_RANGES;
+        let has_gap = std::mem::take(&mut self.has_gap);
         match self.ranges.last_mut() {
-            Some(range) if !has_room || !has_gap && new.first >= range.last => {
+            Some(range) if !has_room || (!has_gap && new.first >= range.last) => {
                 // A chunk without messages may have any times.
                 range.first = range.first.min(new.first);
                 range.last = range.last.max(new.last);
@@ -183,7 +179,7 @@ impl Outline {
                 }
                 op::MESSAGE => {
                     let Some(time) = message_time(source, &frame)? else { return Ok(false) };
-                    self.extend_times(time, time);
+                    self.times = span(self.times, Some((time, time)));
                     self.add(Range { first: time, last: time, from: at, to: frame.end });
                     self.add_if_long(at, frame.length());
                 }

@@ -2,9 +2,9 @@
 //!
 //! A file of `shoal record` repeats the latched messages of earlier files. The file says how many of its first messages
 //! are repeated, but that number is only a hint. A tool that filters or cuts files copies the number unchanged, and the
-//! earlier file may lack the message. So a reader skips a message only if the reader has really returned it before. The
-//! message of a rare key may be older than all that the reader remembers. The hint is then trusted if the message was
-//! published in the time of the forgotten messages.
+//! earlier file may lack the message. A reader therefore skips a message only if it has really returned it before. But
+//! its memory is bounded, and the last message of a rarely updated key may have dropped out of it. The hint is
+//! therefore trusted for a message whose publish time lies in the range of the forgotten messages.
 
 use crate::file::index::span;
 use shoal_rmw::{Durability, Qos};
@@ -14,7 +14,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 /// How many messages of a latched topic are remembered: the longest history that a publisher keeps.
 const LATCHED_MEMORY: usize = 1 << 16;
 
-/// How many messages of another topic are remembered. A latched publisher may have joined it after the recorder did.
+/// The same for a volatile topic. It is not 0, because a latched publisher may have joined after the QoS was recorded.
 const VOLATILE_MEMORY: usize = 1 << 10;
 
 /// What identifies a message on its topic. A repeated message differs from the original only in its log time.
@@ -81,7 +81,7 @@ impl Repeats {
     }
 }
 
-/// The first message of a topic at its newest log time. A copy in another track comes before the next log time.
+/// A topic's first message with the current log time. The merge returns another track's copy before any later time.
 struct FirstMessage {
     time: u64,
     track: usize,
@@ -90,7 +90,7 @@ struct FirstMessage {
     is_reported: bool,
 }
 
-/// Notices that files which are merged by time have the same messages, as overlapping snapshots or black boxes do.
+/// Detects that two merged lists of files (*tracks*) have the same messages, as overlapping snapshots do.
 #[derive(Default)]
 pub(super) struct Duplicates(HashMap<String, FirstMessage>);
 

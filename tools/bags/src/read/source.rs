@@ -23,7 +23,6 @@ impl OpenMcap {
         Ok(OpenMcap { path: path.to_owned(), file, length })
     }
 
-    /// Whether `shoal record` is still writing the file.
     pub(super) fn is_growing(&self) -> bool {
         fs::is_locked(&self.file).unwrap_or(false)
     }
@@ -33,7 +32,6 @@ impl OpenMcap {
         Frame::read(&self.file, start, self.length)
     }
 
-    /// A reader for the bytes between two offsets.
     pub(super) fn part(&self, from: u64, to: u64) -> FileRange<'_> {
         FileRange { file: &self.file, at: from, to }
     }

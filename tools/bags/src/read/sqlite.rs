@@ -1,4 +1,5 @@
-//! SQLite bags, the default of rosbag2 up to Humble. They are only read.
+//! Reads SQLite bags, the default format of rosbag2 up to Humble. Topics and messages are converted to MCAP records, so
+//! that callers handle both formats alike. A truncated database is read up to its last whole row.
 
 use super::listing::Listing;
 use super::message::{Described, Message, Messages, ReadProblem, Survey};
@@ -25,7 +26,6 @@ const BATCH_BYTES: usize = 1 << 20;
 /// The first byte of a page with the rows of a table.
 const TABLE_LEAF: u8 = 0x0d;
 
-/// An open database.
 #[derive(Clone)]
 pub(crate) struct Database {
     path: PathBuf,
@@ -36,6 +36,7 @@ pub(crate) struct Database {
     topics: Vec<(Described, u16)>,
     /// The end of the file is missing.
     pub(crate) is_truncated: bool,
+    /// The ID of the row within which a truncated file ends. Queries exclude that row.
     truncated_row: Option<u64>,
 }
 
@@ -69,7 +70,7 @@ impl Database {
         Ok(Database { path: path.to_owned(), connection, channels, topics: described, is_truncated, truncated_row })
     }
 
-    /// A query for these columns of the messages that are whole. More conditions may follow.
+    /// A query for these columns of all complete messages. The caller may append `AND` conditions.
     fn select(&self, columns: &str) -> String {
         let truncated_row = self.truncated_row.map_or("NULL".into(), |row| row.to_string());
         format!("SELECT {columns} FROM messages WHERE id IS NOT {truncated_row}")
@@ -81,6 +82,7 @@ impl Database {
 
     /// The MCAP schema and channel records that describe the database's topics.
     fn descriptions(&self) -> impl Iterator<Item = Record<'static>> + '_ {
+        // Topics of one type share the schema of the first one. The others skip their schema record.
         (1..=u16::MAX).zip(&self.topics).flat_map(|(channel, (topic, schema))| {
             topic.clone().records(channel, *schema).into_iter().skip(usize::from(*schema != channel))
         })
@@ -109,8 +111,11 @@ impl Database {
 
     /// The number of all messages. Reads only the timestamp index. `None`: the file is damaged.
     fn total(&self) -> Option<u64> {
+        if self.is_truncated {
+            return None;
+        }
         let total = self.connection().query_row("SELECT count(*) FROM messages", [], |row| row.get(0));
-        total.ok().filter(|_| !self.is_truncated)
+        total.ok()
     }
 
     /// The topics without their counts, and the number of all messages.
@@ -169,7 +174,8 @@ impl Database {
     pub(super) fn messages(&self, topics: &mut Topics, listing: &Arc<Listing>) -> Result<Rows> {
         let mut known = self.describe(topics, listing);
         let query = self.query(&Channels { known: &mut known, topics });
-        let ((out, batches), database) = (sync_channel(1), self.clone());
+        let (out, batches) = sync_channel(1);
+        let database = self.clone();
         let thread = std::thread::Builder::new().name("sqlite".into()).spawn(move || database.send(&query, &out));
         thread.map_err(at("start the thread that reads", &self.path))?;
         Ok(Rows {
@@ -249,7 +255,7 @@ impl Database {
     }
 }
 
-/// Which messages of a database are read. Topics have their IDs in the database.
+/// Which messages of a database are read. Topics are identified by their IDs in the database.
 struct Query {
     start: u64,
     /// No earlier message is needed.
@@ -261,7 +267,6 @@ struct Query {
 
 type RowBatch = rusqlite::Result<Vec<(MessageHeader, Vec<u8>)>>;
 
-/// The messages of a database.
 pub(super) struct Rows {
     path: PathBuf,
     is_truncated: bool,
@@ -289,11 +294,12 @@ impl Messages for Rows {
                 Err(_) => break,
             }
         }
-        let unknown = format!("{path}: no topic is known for {} messages", self.unknown);
-        problems.extend((self.unknown > 0).then_some(ReadProblem::Damage(unknown)));
-        problems.extend(
-            self.is_truncated.then(|| ReadProblem::Unclosed(format!("{path} has lost its end, as in a short copy"))),
-        );
+        if self.unknown > 0 {
+            problems.push(ReadProblem::Damage(format!("{path}: no topic is known for {} messages", self.unknown)));
+        }
+        if self.is_truncated {
+            problems.push(ReadProblem::Unclosed(format!("{path} has lost its end, as in a short copy")));
+        }
         None
     }
 }
@@ -365,6 +371,7 @@ struct Truncation {
 impl Truncation {
     /// `None`: the file has all its pages.
     fn of(file: &File) -> std::io::Result<Option<Truncation>> {
+        // The header has the page size at offset 16, where 1 means 65,536, and the page count at offset 28.
         let mut header = [0; 32];
         file.read_exact_at(&mut header, 0)?;
         let page_size = match big_endian(&header[16..18]) {
@@ -386,7 +393,7 @@ fn last_row(page: &[u8]) -> Option<u64> {
     let (header, offsets) = page.split_at_checked(8).filter(|(header, _)| header[0] == TABLE_LEAF)?;
     let offsets = offsets.chunks_exact(2).take(big_endian(&header[3..5]) as usize);
     let start = offsets.map(|offset| big_endian(offset) as usize).filter(|offset| *offset < page.len()).max()?;
-    // A row begins with its size and its ID. Each byte has 7 bits of such a number, and the last one is below 0x80.
+    // A row begins with two varints: its size and its ID. Each byte has 7 bits, and the last byte is below 0x80.
     let id = page[start..].split_inclusive(|byte| *byte < 0x80).nth(1).filter(|id| id[id.len() - 1] < 0x80)?;
     Some(id.iter().fold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)))
 }

@@ -1,4 +1,7 @@
-//! The topics of the bags that are read, and which channel of a file belongs to which.
+//! Collects the topics of the bags that are read, and maps each file's MCAP channels to them.
+//!
+//! This also decides which messages are wanted: those of selected topics from the start time on, and earlier ones of
+//! latched topics. A *sender* is a recorded publisher that the bag identifies.
 
 use super::listing::{Edit, Listing};
 use crate::file::index::{Index, Schema};
@@ -24,9 +27,9 @@ pub(crate) struct Topic {
     pub(crate) hash: Option<TypeHash>,
     /// The QoS profiles of the recorded publishers.
     pub(crate) profiles: Vec<Qos>,
-    /// The QoS profile that the user wants in their place.
+    /// The user's QoS override, which replaces `profiles`.
     pub(crate) overridden: Option<Qos>,
-    /// `profiles` come from `metadata.yaml`, and replace what the files have of single publishers.
+    /// The user has edited `profiles` in `metadata.yaml`. They then also replace the QoS of individual senders.
     pub(crate) has_edited_profiles: bool,
     /// For example `cdr`.
     pub(crate) encoding: String,
@@ -47,7 +50,10 @@ impl Topic {
     /// The QoS profile with which the player publishes the messages of one sender.
     pub(crate) fn offer_of(&self, sender: Option<Sender>) -> Qos {
         let offer = self.offer();
-        match sender.filter(|_| self.has_recorded_qos()) {
+        if !self.has_recorded_qos() {
+            return offer;
+        }
+        match sender {
             None => offer,
             Some(Sender { depth: 0, lifespan, .. }) => Qos { durability: Durability::Volatile, lifespan, ..offer },
             Some(Sender { depth, lifespan, .. }) => {
@@ -60,8 +66,8 @@ impl Topic {
         self.overridden.is_none() && !self.has_edited_profiles
     }
 
-    /// How many of the newest messages before the start are needed, if all share one history. The one beyond the
-    /// history's depth shows the player that messages were replaced.
+    /// How many of the newest messages before the start are needed, if all share one history. One more than the depth
+    /// is read, so that the player notices when messages were replaced.
     pub(super) fn needed_before_start(&self) -> u64 {
         match self.keys {
             Some(_) => u64::MAX,
@@ -69,7 +75,7 @@ impl Topic {
         }
     }
 
-    /// For how many ns before the start its messages are needed.
+    /// How many ns before the start the topic's messages are still needed.
     fn lookback(&self) -> u64 {
         let offer = self.offer();
         match offer.durability {
@@ -102,14 +108,11 @@ impl Topic {
     }
 }
 
-/// The topics of all files.
 pub(crate) struct Topics {
     pub(crate) wanted: Selection,
     /// Whether to leave out topics that ROS nodes cannot read, such as JSON topics.
     is_for_nodes: bool,
-    /// The user's QoS overrides, by topic name.
     pub(crate) overrides: Overrides,
-    /// The entries of `custom_data` of all bags.
     pub(crate) custom_data: Vec<(String, Node)>,
     /// Messages before this log time are read only if their topic is latched.
     pub(crate) start: u64,
@@ -119,7 +122,7 @@ pub(crate) struct Topics {
     pub(crate) list: Vec<Topic>,
     /// The index of each topic in `list`, by name, type, hash and encoding.
     places: HashMap<(String, String, Option<TypeHash>, String), usize>,
-    /// The key fields of each type, by its name, its hash, and whether the bag has its IDL. Finding them reads files.
+    /// Caches the key fields by type name, hash, and whether the bag has the IDL, because finding them reads files.
     keys: HashMap<(String, Option<TypeHash>, bool), Option<Arc<KeyFields>>>,
     /// The [`Topic::lookback`] of each topic in `list`.
     lookbacks: Vec<u64>,
@@ -127,7 +130,7 @@ pub(crate) struct Topics {
     pub(crate) seen: Seen,
     /// One sentence for each selected topic that is left out, and each file that cannot be sorted.
     pub(crate) problems: Vec<String>,
-    /// The warnings about `metadata.yaml` that have been in `problems`.
+    /// The warnings about `metadata.yaml` that were already added to `problems`.
     warned: HashSet<String>,
 }
 
@@ -170,13 +173,16 @@ impl Topics {
         if edit.is_removed {
             return None;
         }
-        if let Some(why) = unreadable(&encoding, &type_name).filter(|_| self.is_for_nodes) {
-            self.problems.extend(is_new.then(|| format!("{} cannot be played: {why}", name.escape_debug())));
-            return None;
+        if self.is_for_nodes {
+            if let Some(why) = unreadable(&encoding, &type_name) {
+                self.problems.extend(is_new.then(|| format!("{} cannot be played: {why}", name.escape_debug())));
+                return None;
+            }
         }
         let text = |name| channel.metadata.get(name).map_or("", String::as_str);
         let recorded = types::recorded(text("topic_type_hash"));
         let is_defined = |hash: &TypeHash| Some(*hash) == defined || schema.is_some_and(|found| defines(found, hash));
+        // Use the hash computed from the schema, unless the recorded hash belongs to a different definition.
         let hash = recorded.filter(|hash| defined.is_none() || !is_defined(hash)).or(defined);
         let profiles = offer::read(text("offered_qos_profiles"));
         let overridden = self.overrides.get(&name).map(|wanted| wanted.qos);
@@ -217,7 +223,7 @@ impl Topics {
 
     /// No message of a topic with an earlier log time is needed.
     pub(super) fn earliest(&self, topic: usize) -> u64 {
-        // A repeated message has a later log time. Only the original shows the message's age.
+        // A repeated copy may be up to one lifespan later than its original, and only the original shows the age.
         let lifespans = if self.has_repeats { 2 } else { 1 };
         self.start.saturating_sub(self.lookbacks[topic].saturating_mul(lifespans))
     }
@@ -239,7 +245,7 @@ fn unreadable(encoding: &str, type_name: &str) -> Option<String> {
     }
 }
 
-/// For some latched topics, by their index: a log time before which later messages have replaced all messages.
+/// By topic index: the log time before which all messages of a latched topic were replaced by newer ones.
 pub(super) type ReplacedBefore = BTreeMap<usize, u64>;
 
 /// The schemas and channels that have been read from one file so far.
@@ -289,7 +295,6 @@ impl Channels<'_> {
         numbers.insert(channel.id, self.topics.number(&channel, schema.as_ref(), edit, defined));
     }
 
-    /// How many channels are known.
     pub(super) fn count(&self) -> usize {
         self.known.numbers.len()
     }
@@ -311,11 +316,10 @@ impl Channels<'_> {
     /// message's channel.
     pub(super) fn topic(&self, channel: u16, time: u64) -> Option<Option<usize>> {
         let number = self.known.numbers.get(&channel)?;
-        Some(number.filter(|_| self.may_want(channel, time)))
+        Some(if self.may_want(channel, time) { *number } else { None })
     }
 }
 
-/// Parses a schema's type definition.
 fn model_of((header, text): &Schema) -> Option<TypeModel> {
     let name = full_type_name(&header.name);
     // rosbag2 stores an empty definition when it cannot find a type's definition.

@@ -16,10 +16,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// How the name of a copy begins.
 const PREFIX: &str = "shoal-unpacked-";
 
-/// The decompressed copy of a file.
 pub(super) struct Unpacked {
     pub(super) file: File,
     /// The compressed file is truncated. The copy has everything before the cut.
@@ -71,7 +69,7 @@ impl Unpacked {
         remove_leftovers(folder);
         let name = new_name(folder);
         let file = private().create_new(true).open(&name)?;
-        // Without locks in this file system, no other process takes the copy for a leftover either.
+        // Locking may be unsupported here. Then other processes cannot test the lock either, and leave the copy alone.
         let _ = fs::try_lock(&file);
         Ok(Unpacked { file, is_truncated: false, folder: folder.to_owned(), name: Some(TemporaryName(name)) })
     }

@@ -1,5 +1,7 @@
-//! The thread that puts the saved bags of a black box on the disk, and removes old ones. Both would stall the
-//! recording.
+//! The thread that writes a black box's saved bags to the disk, and removes old ones. Either would stall the recorder.
+//!
+//! A black box records continuously, on the disk or in a tmpfs ("in memory"), and saves a bag after each incident. A
+//! *repetition* is an incident with the same cause as a recent one, as when a node keeps crashing and restarting.
 //!
 //! A bag that was saved in memory is copied to a hidden folder, synced, renamed, and only then removed from memory. If
 //! the recorder is killed on the way, the next recorder finds the bag in memory and begins again.
@@ -21,24 +23,23 @@ use std::time::{Duration, Instant};
 /// The most saved bags that wait in memory.
 pub(super) const MAX_WAITING: usize = 3;
 
-/// The smallest size in which the files have room for more than their descriptions.
+/// The smallest size of a black box. Below it, the files would hold little more than their topic descriptions.
 pub const MIN_BLACK_BOX_SIZE: u64 = 1 << 20;
 
 /// The names of a bag while it is copied to the disk, and while it is removed from memory.
 pub(super) const COPYING: &str = ".copying";
 pub(super) const REMOVING: &str = ".removing";
 
-/// A bag that has its name.
+/// A saved bag that has its final name, and still has to be copied or synced to the disk.
 pub(super) struct Job {
     pub(super) bag: PathBuf,
     /// What has happened, as in "because ...".
     pub(super) reason: String,
-    /// The bag is a repetition in memory. It waits there, and the next repetition replaces it. So a loop of restarts
-    /// writes one bag in each [`REPETITION_PERIOD`].
+    /// The bag is a repetition in memory. It waits there, and the next repetition replaces it, so that a restart loop
+    /// writes only one bag per [`REPETITION_PERIOD`].
     pub(super) may_wait: bool,
 }
 
-/// The handle of the thread.
 pub(super) struct Archive {
     /// `None`: try the bags again that could not be written.
     jobs: Sender<Option<Job>>,
@@ -47,7 +48,8 @@ pub(super) struct Archive {
 }
 
 impl Archive {
-    /// `limit` bags of each kind stay in `folder`. No copy leaves less than `min_free` bytes there.
+    /// Keeps `limit` bags for each kind of incident in `folder`. A copy that would leave less than `min_free` bytes
+    /// fails.
     pub(super) fn start(folder: &Path, limit: usize, min_free: u64) -> Result<Archive> {
         let (jobs, queue) = channel();
         let (reports, events) = channel();
@@ -91,13 +93,13 @@ struct Worker {
 impl Worker {
     fn run(mut self, queue: &Receiver<Option<Job>>) -> Result<()> {
         let mut written = Instant::now();
-        // The user may have been waiting for the last bag, so its failure is the recording's.
+        // The result of the last write becomes that of the recording, because the user may be waiting for that bag.
         let mut result = Ok(());
         loop {
             let left = REPETITION_PERIOD.saturating_sub(written.elapsed());
             match queue.recv_timeout(if self.waiting.is_empty() { Duration::MAX } else { left }) {
                 Ok(Some(job)) if job.may_wait => {
-                    self.hold(job);
+                    self.defer(job);
                     continue;
                 }
                 Ok(job) => self.waiting.extend(job),
@@ -110,7 +112,8 @@ impl Worker {
         }
     }
 
-    fn hold(&mut self, job: Job) {
+    /// Queues a repetition, and discards the repetition that was waiting before it.
+    fn defer(&mut self, job: Job) {
         if let Some(index) = self.waiting.iter().position(|earlier| earlier.may_wait) {
             let earlier = self.waiting.remove(index);
             if let Err(error) = discard(&earlier.bag) {
@@ -185,7 +188,7 @@ impl Worker {
     }
 }
 
-/// Removes a bag from memory. It loses its name first, so that no later recorder copies a part of it.
+/// Removes a bag from memory. The bag is renamed first, so that a later recorder never copies a half-removed bag.
 pub(super) fn discard(bag: &Path) -> Result<()> {
     let hidden = bag.with_file_name(REMOVING);
     let _ = std::fs::remove_dir_all(&hidden);
@@ -203,8 +206,8 @@ fn sync(bag: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Creates the folder in memory, in which a black box keeps `current` and the saved bags that wait for the disk.
-/// Returns the size of a bag at which they all fit into it.
+/// Creates the tmpfs folder in which a black box keeps the bag that it is recording, and the saved bags that wait for
+/// the disk. Returns the largest bag size at which all of them fit.
 ///
 /// # Errors
 /// The folder is not in a tmpfs, is too small, or is the black box's folder `disk`.
@@ -231,7 +234,7 @@ pub(super) fn prepare_memory(folder: &Path, disk: &Path) -> Result<u64> {
     Ok(room / bags)
 }
 
-/// The memory that the bags of earlier recorders use. Bags share files.
+/// The memory that the bags of earlier recorders use. Hard links to one file count once.
 fn bytes_of_bags(folder: &Path) -> u64 {
     let entries = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
     let files = entries(folder).flat_map(|bag| entries(&bag.path())).flat_map(|file| file.metadata());
@@ -251,7 +254,7 @@ mod tests {
         for (name, reason) in [("1", "/camera died"), ("2", "/camera died"), ("3", "/planner died")] {
             let bag = memory.path().join(name);
             std::fs::create_dir(&bag).expect("a folder");
-            worker.hold(Job { bag, reason: reason.into(), may_wait: true });
+            worker.defer(Job { bag, reason: reason.into(), may_wait: true });
         }
         let reports: Vec<Event> = reports.try_iter().collect();
         let expected = "/2, which was saved because /camera died, is given up";

@@ -1,8 +1,9 @@
 //! The black box: a rotating recording of the last seconds, which is saved when something goes wrong.
 //!
-//! The recorder writes the bag `current`, in the black box's folder or in memory. That bag is complete at every moment.
-//! If the recorder is killed, the bag stays, and the next recorder renames it before it begins another one. A saved bag
-//! gets its name beside `current`, and the [`Archive`] then puts it on the disk.
+//! The recorder writes the bag `current`, in the black box's folder or in memory (a tmpfs). That bag is complete at
+//! every moment. If the recorder is killed, the bag stays, and the next recorder saves it. Saving creates a named bag
+//! next to `current`, which the [`Archive`] then puts on the disk. A *repetition* is an incident with the same cause as
+//! a recent one, as in a restart loop. Its bag is the first to be dropped when room is short.
 
 use super::archive::{discard, prepare_memory, Archive, Job, COPYING, MAX_WAITING, REMOVING};
 use super::cause::{describe_deaths, Departures, RecentDeaths, SaveCause, SAVED_BECAUSE};
@@ -35,10 +36,10 @@ pub(super) struct BlackBox {
     memory: Option<PathBuf>,
     /// The most bytes of one bag.
     pub(super) size: u64,
-    /// What to do if `size` leaves too few seconds. `None`: the user has been warned.
+    /// The advice to give if `size` holds fewer seconds than requested. `None`: the user has been warned.
     advice_on_size: Option<String>,
     deaths: Deaths,
-    /// Whether the user was warned that some ends of a process are misjudged.
+    /// Whether the user was warned that some process exits cannot be classified as clean or as crashes.
     has_warned_of_ends: bool,
     recent_deaths: RecentDeaths,
     departures: Departures,
@@ -47,10 +48,10 @@ pub(super) struct BlackBox {
     reported: Option<Instant>,
     /// When the last bag was saved for dead nodes.
     saved_for_deaths: Option<Instant>,
-    /// What happened at the start. It has not been reported yet.
+    /// Events that have not been reported yet.
     events: Vec<Event>,
     archive: Archive,
-    /// Keep a second recorder from taking `current` for the remains of a crash.
+    /// The folder locks. They keep a second recorder from mistaking `current` for the remains of a crash.
     _locks: Vec<File>,
 }
 
@@ -112,7 +113,7 @@ impl BlackBox {
         Ok(black_box)
     }
 
-    /// Warns once of what the black box cannot tell without the kernel's help.
+    /// Warns that crashes and clean exits may be confused, because the kernel does not report exit statuses.
     fn warn_of_ends(&mut self, reason: &str) {
         self.has_warned_of_ends = true;
         self.events.push(Event::Warning(format!(
@@ -139,7 +140,7 @@ impl BlackBox {
             let incident = Incident::now(Reason::Crash, "the previous recorder did not end regularly");
             crashes.extend(self.rename_current(folder, Incident { is_repetition, ..incident })?);
         }
-        // Restarts beside a failing disk must not fill the memory. The first bags stay, and the last one.
+        // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, and the new crash bags.
         let room = MAX_WAITING - crashes.len();
         for bag in waiting.split_off(room.min(waiting.len())) {
             discard(&bag.path)?;
@@ -157,7 +158,6 @@ impl BlackBox {
         Ok(())
     }
 
-    /// The folder that contains `current`.
     fn working_folder(&self) -> &Path {
         self.memory.as_ref().unwrap_or(&self.folder)
     }
@@ -172,7 +172,7 @@ impl BlackBox {
         self.memory.as_deref().map_or(Ok(Vec::new()), saved::list)
     }
 
-    /// All saved bags. Memory is read first, because a bag leaves it only after it has its name on the disk.
+    /// All saved bags. Memory is listed first: a bag that moves meanwhile is on the disk before it leaves memory.
     fn saved(&self) -> Result<Vec<Saved>> {
         let mut bags = self.waiting()?;
         bags.extend(saved::list(&self.folder)?);
@@ -221,11 +221,13 @@ impl BlackBox {
     /// Records the nodes that have died. Tools with hidden nodes do not count.
     pub(super) fn watch_graph(&mut self, context: &Context) -> Result<()> {
         self.deaths.check_graph(context)?;
-        if let Some(node) = self.deaths.first_unwatched().filter(|_| !self.has_warned_of_ends) {
-            self.warn_of_ends(&format!(
+        if !self.has_warned_of_ends {
+            if let Some(node) = self.deaths.first_unwatched() {
+                self.warn_of_ends(&format!(
                 "the kernel cannot be asked how {node} ends: its process is in another PID namespace, runs on an older \
                  release or is one of too many, or Linux is older than 6.15"
             ));
+            }
         }
         let entries = graph::entries(context)?;
         self.hangs.update(&entries);
@@ -250,11 +252,11 @@ impl BlackBox {
             self.watch_graph(context)?;
         }
         self.deaths.check_processes();
-        // A node has failed, although it may have left the graph in order. Its name is not known.
+        // A supervisor has reported a failed node, without its name. The node may have left the graph cleanly.
         if requests.node_failed {
             self.reported.get_or_insert_with(Instant::now);
         }
-        // What follows a death must not push out what led to it.
+        // Stop files from expiring, so that the messages after a death do not displace those that led up to it.
         let has_incident = self.noticed().is_some();
         bag.set_has_incident(has_incident);
         Ok(has_incident && (requests.stop || self.is_due(bag, Instant::now())))
@@ -272,12 +274,14 @@ impl BlackBox {
         self.noticed().map(|noticed| AFTERMATH.saturating_sub(noticed.elapsed()))
     }
 
+    /// When the earliest unsaved death or failure was noticed.
     fn noticed(&self) -> Option<Instant> {
         self.deaths.since().into_iter().chain(self.reported).min()
     }
 
-    /// Whether the aftermath of the unsaved deaths is over, or has no more room in `bag`. Deaths that follow closely on
-    /// a saved one are not saved early, because the bags of a cascade would push out that of its cause.
+    /// Whether [`AFTERMATH`] has passed since the first unsaved death, or the messages since then fill their part of
+    /// `bag`. The latter is ignored right after another save: many bags of a cascade would displace the bag of its
+    /// cause.
     fn is_due(&self, bag: &BagWriter, now: Instant) -> bool {
         let Some(noticed) = self.noticed() else { return false };
         let is_in_cascade = self.saved_for_deaths.is_some_and(|saved| noticed < saved + AFTERMATH);
@@ -313,7 +317,7 @@ impl BlackBox {
     }
 
     fn link(&self, bag: &BagWriter, incident: Incident) -> Result<Job> {
-        // The last place is for an incident that is new.
+        // The last of the `MAX_WAITING` entries is reserved for an incident that is not a repetition.
         let waiting = self.waiting()?.len();
         if waiting + usize::from(incident.is_repetition) >= MAX_WAITING {
             if !incident.is_repetition {

@@ -1,4 +1,4 @@
-//! Which nodes have died, and whether they have died before, as in a loop of restarts.
+//! Describes why a black box saves a bag, and recognizes repetitions: the same nodes dying again, as in a restart loop.
 
 use crate::read::metadata::Metadata;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -18,8 +18,8 @@ const SEPARATOR: &str = ", ";
 /// A node that has left the graph within this time before a failure may be the one that has failed.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(5);
 
-/// The reason for saving a bag, as in "because ...". If no node is known to have `died`, the nodes that have just
-/// `ended` in order distinguish one failure from another.
+/// The reason for saving a bag, as in "because ...". If a failure was reported but no node is known to have `died`, the
+/// text names the nodes that have just `ended` cleanly, so that different failures get different texts.
 pub(super) fn describe_deaths(died: &[String], ended: &[String]) -> String {
     match (died, ended) {
         ([], []) => "a node failed".into(),
@@ -47,7 +47,7 @@ impl Departures {
     }
 }
 
-/// Why a bag was saved, without what differs between two runs of the same nodes.
+/// The names of the nodes for which a bag was saved, without the suffixes that differ from run to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SaveCause(BTreeSet<String>);
 
@@ -58,7 +58,7 @@ impl SaveCause {
         SaveCause(nodes.map(|node| without_serial_number(node).to_owned()).collect())
     }
 
-    /// The bags that do not say why they were saved all have the same cause.
+    /// Reads the cause from `metadata.yaml`. All bags without that entry get the same cause.
     pub(super) fn of_bag(bag: &Path) -> SaveCause {
         let metadata = Metadata::read(bag).ok().flatten();
         SaveCause::parse(metadata.as_ref().map_or("", |metadata| metadata.at("custom_data").at(SAVED_BECAUSE).text()))
@@ -77,7 +77,7 @@ fn without_serial_number(node: &str) -> &str {
     node.rsplit_once('_').filter(|(_, end)| is_serial(end)).map_or(node, |(name, _)| name)
 }
 
-/// When each node has died last.
+/// The time of each node's most recent death.
 #[derive(Default)]
 pub(super) struct RecentDeaths(HashMap<String, Instant>);
 

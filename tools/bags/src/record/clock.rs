@@ -18,13 +18,12 @@ pub(super) const TOPIC: &str = "/clock";
 /// How many `/clock` messages are remembered. A message that is older than all of them gets the oldest remembered time.
 const MAX_TICKS: usize = 1 << 16;
 
-/// How many publishers of `/clock` are remembered.
 const MAX_PUBLISHERS: usize = 16;
 
 /// A publisher of `/clock` that is behind another one takes over when the other one has been silent this long, in ns.
 const TAKEOVER_NS: u64 = 1_000_000_000;
 
-/// The smallest step of the wall clock that begins an episode, in ns.
+/// The smallest backward jump of the wall clock that begins an episode, in ns.
 const MIN_STEP_NS: u64 = 1_000_000;
 
 /// A log time, and the episode to which it belongs.
@@ -46,7 +45,7 @@ struct Tick {
 pub(super) struct LogClock {
     /// The subscription to `/clock`. `None`: log times come from the wall clock.
     pub(super) subscription: Option<Arc<Subscription>>,
-    /// The recorder takes each message in the step in which it was sent, so the newest tick is its time.
+    /// In a lock-step run, each message is taken in the step in which it was sent, so it gets the newest tick's time.
     pub(super) is_in_lock_step: bool,
     /// Several publishers of `/clock` disagree, and the ticks of those that are behind were ignored.
     pub(super) has_rivals: bool,
@@ -56,7 +55,7 @@ pub(super) struct LogClock {
     episode: u64,
     newest_episode: u64,
     created: Instant,
-    /// The wall-clock time of `created`, by the last setting of the wall clock, or a little less.
+    /// A lower bound on the wall-clock time of `created`, as of the last check. It drops if the wall clock is set back.
     created_at: u64,
     /// The wall-clock times of the last two updates.
     updated: u64,
@@ -100,6 +99,8 @@ impl LogClock {
         Ok(())
     }
 
+    /// Detects a backward jump of the wall clock, by comparing it with the monotonic clock. The two monotonic readings
+    /// bracket the wall-clock reading, so that a preemption does not look like a jump.
     fn check_wall_clock(&mut self) {
         let before = nanos(self.created.elapsed());
         let wall = wall_time();
@@ -138,6 +139,7 @@ impl LogClock {
     /// been published yet.
     pub(super) fn stamp(&mut self, received: u64) -> Result<Option<LogTime>> {
         if self.subscription.is_none() {
+            // A receive time this old may mean that the wall clock was set back since the last check.
             if received < self.updated_before {
                 self.check_wall_clock();
             }
@@ -147,6 +149,7 @@ impl LogClock {
             self.update()?;
         }
         let earlier = self.ticks.partition_point(|tick| self.is_in_lock_step || tick.received <= received);
+        // A message from before all remembered ticks has no time, unless earlier ticks existed and were dropped.
         let has_forgotten_ticks = self.episode > 0 || self.ticks.len() == MAX_TICKS;
         if earlier == 0 && !has_forgotten_ticks {
             return Ok(None);
@@ -163,7 +166,6 @@ impl LogClock {
         self.ticks.get(count.saturating_sub(1)).map(|tick| tick.time.nanos)
     }
 
-    /// The episode that is being written.
     pub(super) fn episode(&self) -> u64 {
         self.episode
     }
@@ -180,7 +182,8 @@ impl LogClock {
         self.first().unwrap_or_else(wall_time)
     }
 
-    /// The time by which the duration of a file is measured: simulated time, or else a clock that is never set.
+    /// The time by which the duration of a file is measured: simulated time if it is used, and otherwise monotonic
+    /// time.
     pub(super) fn for_durations(&self) -> Duration {
         self.for_durations_at(self.now().unwrap_or(0))
     }
@@ -207,7 +210,6 @@ fn time_in(message: &[u8]) -> Option<u64> {
     Some(seconds * 1_000_000_000 + u64::from(number([n0, n1, n2, n3])))
 }
 
-/// The current wall-clock time, in nanoseconds since 1970.
 pub(super) fn wall_time() -> u64 {
     nanos(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
 }

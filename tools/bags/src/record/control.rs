@@ -1,4 +1,7 @@
 //! Controls a recorder: from any thread, or through rosbag2's services.
+//!
+//! Callers set flags in [`Requests`], which the recorder's loop takes at the start of each iteration (*round*). A
+//! *snapshot* writes out the recent messages that the recorder has buffered, or saves its black box.
 
 use super::losses::Losses;
 use crate::error::{Error, Result};
@@ -19,7 +22,6 @@ pub struct Control(Arc<Shared>);
 /// The channel on which the recorder answers a waiting thread.
 pub(super) type Answer = Sender<Result<()>>;
 
-/// The threads that wait for an answer from the recorder.
 #[derive(Default)]
 pub(super) struct Waiters {
     pub(super) flushes: Vec<Answer>,
@@ -37,7 +39,6 @@ struct Shared {
     guard: Arc<GuardCondition>,
 }
 
-/// The pending requests to a recorder.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Requests {
     pub(super) stop: bool,
@@ -47,7 +48,6 @@ pub(super) struct Requests {
     pub(super) node_failed: bool,
     /// A request has arrived since the recorder last took the requests.
     pub(super) is_new: bool,
-    /// The recorder has ended.
     is_over: bool,
 }
 
@@ -84,12 +84,11 @@ impl Control {
         self.request(|requests| requests.paused = !requests.paused);
     }
 
-    /// Whether a pause has been requested.
     fn is_paused(&self) -> bool {
         self.0.requests.lock().unwrap_or_else(PoisonError::into_inner).paused
     }
 
-    /// Writes a snapshot, or saves the black box. A recorder that has neither warns.
+    /// Writes a snapshot, or saves the black box. A recorder with neither a snapshot buffer nor a black box only warns.
     pub fn snapshot(&self) {
         self.request(|requests| requests.snapshot = true);
     }
@@ -128,7 +127,8 @@ impl Control {
     /// # Errors
     /// Writing failed, for example because the disk is full, or the recording has ended.
     pub fn flush(&self, budget: Duration) -> Result<Outcome> {
-        let (answers, start) = (self.add_waiter(|waiters| &mut waiters.flushes), Instant::now());
+        let answers = self.add_waiter(|waiters| &mut waiters.flushes);
+        let start = Instant::now();
         while !is_interrupted() {
             let left = budget.saturating_sub(start.elapsed());
             match answers.recv_timeout(left.min(POLL_PERIOD)) {
@@ -206,7 +206,6 @@ impl Control {
     }
 }
 
-/// The state that the service handlers use.
 pub(super) struct RecorderHandle {
     pub(super) control: Control,
     pub(super) has_snapshots: bool,

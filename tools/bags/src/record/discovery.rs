@@ -1,4 +1,7 @@
-//! Finding the topics that are to be recorded.
+//! Scans the graph for the topics that are to be recorded, and reports the options that matched nothing.
+//!
+//! A black box (a recorder that runs indefinitely, and keeps only the last seconds) also forgets the topics that have
+//! lost their publishers, so that its state does not grow without bound.
 
 use super::losses::RecentLosses;
 use super::offers::Offers;
@@ -50,11 +53,13 @@ pub(super) struct Discovery {
     overrides: Overrides,
     /// The file from which `overrides` were read.
     profiles: Option<PathBuf>,
+    /// Topics without subscriptions are not recorded.
     ignores_leaves: bool,
-    /// The time that a black box keeps. `None`: the recorder is no black box.
+    /// How much time a black box keeps. `None`: the recorder is not a black box.
     span: Option<Duration>,
     /// Only the first scan adds topics.
     is_fixed: bool,
+    /// Makes new publishers keep their first messages until a scan has found them. `misses` counts the failures.
     first_messages: FirstMessages,
     misses: RecentLosses,
     seen: SeenTopics,
@@ -63,8 +68,7 @@ pub(super) struct Discovery {
     has_scanned: bool,
     /// The graph has changed since the last scan.
     pub(super) is_due: bool,
-    /// The earliest time of the next scan.
-    next: Instant,
+    next_scan: Instant,
 }
 
 impl Discovery {
@@ -88,19 +92,19 @@ impl Discovery {
             offers: Offers::default(),
             has_scanned: false,
             is_due: true,
-            next: Instant::now(),
+            next_scan: Instant::now(),
         })
     }
 
     /// Forces a scan in the next round, however recent the last scan is.
     pub(super) fn force_scan(&mut self) {
         self.is_due = true;
-        self.next = Instant::now();
+        self.next_scan = Instant::now();
     }
 
     /// The time until the next scan. `None`: no scan is needed until the graph changes.
     pub(super) fn time_to_scan(&self) -> Option<Duration> {
-        self.is_due.then(|| self.next.saturating_duration_since(Instant::now()))
+        self.is_due.then(|| self.next_scan.saturating_duration_since(Instant::now()))
     }
 
     /// Scans the graph, and calls `join` for each recorded topic that has publishers or a journal.
@@ -123,7 +127,7 @@ impl Discovery {
             self.offers.update(&key.name, &key.type_name, publishers);
         }
         self.has_scanned = true;
-        self.next = Instant::now() + begun.elapsed() * SCAN_PAUSE_FACTOR;
+        self.next_scan = Instant::now() + begun.elapsed() * SCAN_PAUSE_FACTOR;
         for topic in found {
             join(topic);
         }
@@ -175,7 +179,7 @@ impl Discovery {
         Some(Found { key, publishers: offered.publishers, new })
     }
 
-    /// `was_left_out`: the topic was found before, and has got its first subscription only now.
+    /// `was_left_out`: an earlier scan skipped the topic, because it had no subscription then.
     fn tap_options(&self, key: &TopicKey, was_left_out: bool) -> TapOptions {
         let wanted = self.overrides.get(&key.name);
         let start = match wanted {
@@ -213,11 +217,12 @@ impl Discovery {
 
     /// Why the bag lacks messages that the recorder could not count.
     pub(super) fn missed(&self) -> Option<&'static str> {
-        self.first_messages.missed().filter(|_| self.misses.of(self.first_messages.misses()) > 0)
+        let reason = self.first_messages.missed()?;
+        (self.misses.of(self.first_messages.misses()) > 0).then_some(reason)
     }
 
-    /// Makes a black box forget what it has [`missed`](Self::missed) before these files. Returns whether that has
-    /// changed the answer.
+    /// Makes a black box forget the misses that occurred before its oldest file. `files` has the numbers of its files.
+    /// Returns whether the result of [`missed`](Self::missed) has changed.
     pub(super) fn expire_misses(&mut self, files: &Range<usize>) -> bool {
         let before = self.missed();
         if self.span.is_some() {
@@ -231,20 +236,20 @@ impl Discovery {
         self.span.into_iter().flat_map(|span| self.seen.absent_for(span))
     }
 
-    /// The ended topics that a black box may forget. The next scan would add one again that still has an ended
-    /// publisher. With a fixed list of topics there are none, because no scan would add them again.
+    /// The ended topics that a black box may forget. A topic whose closed publisher is still listed is excluded,
+    /// because the next scan would add it again. With `is_fixed` none qualifies, because no scan could add it again.
     pub(super) fn gone(&self) -> impl Iterator<Item = &TopicKey> {
         self.ended().filter(|key| !self.is_fixed && !self.seen.is_found(key))
     }
 
-    /// Forgets topics that are [`gone`](Self::gone). If they come again, they are new.
+    /// Forgets topics that are [`gone`](Self::gone). If they reappear, they count as new.
     pub(super) fn forget(&mut self, keys: &[TopicKey]) {
         if keys.is_empty() {
             return;
         }
         let report = (self.missing(), self.without_effect());
         let removed = self.seen.remove(keys);
-        // The final report must not change. It would a few times at most, as when a topic was asked for by name.
+        // Forgetting must not change the final report. Only a few topics affect it, such as those requested by name.
         if (self.missing(), self.without_effect()) != report {
             self.seen.keep_for_report(removed);
         }
@@ -253,6 +258,7 @@ impl Discovery {
             if !of_type().any(|key| key.name == *name) {
                 self.offers.remove_topic(name, type_name);
             }
+            // The last topic of this type is gone, so drop the cached definitions.
             if of_type().next().is_none() {
                 self.definitions = Definitions::installed();
             }

@@ -17,7 +17,6 @@ pub(super) struct Disk {
     closed: usize,
 }
 
-/// The files to sync, and the threads to answer afterwards.
 struct Job {
     closed: Vec<PathBuf>,
     open: Option<File>,
@@ -26,7 +25,8 @@ struct Job {
 
 impl Disk {
     pub(super) fn new(folder: &Path) -> Result<Disk> {
-        let ((jobs, queue), own) = (channel(), folder.to_owned());
+        let (jobs, queue) = channel();
+        let own = folder.to_owned();
         let thread = std::thread::Builder::new().name("disk".into());
         let thread = thread.spawn(move || serve(&own, &queue)).map_err(at("start the thread that flushes", folder))?;
         Ok(Disk { jobs, thread, closed: 0 })
@@ -47,6 +47,7 @@ impl Disk {
     }
 }
 
+/// The thread's loop. Jobs that have queued up are merged into one sync. Returns the first failure.
 fn serve(folder: &Path, queue: &Receiver<Job>) -> Option<String> {
     // The kernel reports a failed write-back only once, but the data stays lost. So every later flush fails, too.
     let mut failure = None;
@@ -62,7 +63,6 @@ fn serve(folder: &Path, queue: &Receiver<Job>) -> Option<String> {
     failure
 }
 
-/// Sends the result of a flush to all waiting threads.
 pub(super) fn answer(answers: &[Answer], failure: Option<&str>) {
     for answer in answers {
         // Sending fails if the waiting thread has timed out.

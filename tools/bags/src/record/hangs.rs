@@ -1,5 +1,5 @@
-//! Finds the nodes that have stopped taking their messages. A long callback looks the same, so the black box only warns.
-//! Bags of false alarms would push out those of crashes.
+//! Finds the nodes that have stopped taking their messages. A long callback looks the same as a hang, so the black box
+//! (the crash recorder) only warns. If it saved a bag, false alarms would displace the bags of real crashes.
 
 use super::cause::REPETITION_PERIOD;
 use super::clock;
@@ -39,7 +39,7 @@ impl Hangs {
             self.0.insert(key, WatchedNode { name, subscriptions: Vec::new(), ..known });
             keys.insert(node.slot.index, key);
         }
-        // Client libraries subscribe to events and to the clock, also for a node that its program spins only now and then.
+        // Ignore event topics and `/clock`: client libraries subscribe to them even for a node that is rarely spun.
         let is_input =
             |entry: &&Detail| entry.kind == Kind::Subscription && !is_event(&entry.name) && entry.name != clock::TOPIC;
         for subscription in graph.iter().filter(is_input) {
@@ -77,7 +77,8 @@ impl WatchedNode {
             progress = progress.wrapping_add(inbox.newest_taken);
             has_unread |= inbox.has_unread;
         }
-        let has_taken = std::mem::replace(&mut self.progress, progress) != progress;
+        let has_taken = self.progress != progress;
+        self.progress = progress;
         // A node that has never taken a message may still be starting.
         if has_taken || progress == 0 || !has_unread {
             self.waiting_since = None;

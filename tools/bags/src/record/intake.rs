@@ -1,4 +1,8 @@
-//! Takes the messages of all recorded topics, episode by episode.
+//! Takes the messages of all recorded topics, and passes them to the [`Output`].
+//!
+//! Each *round* drains every subscription up to the time at which the round began. If the clock was set back, all
+//! topics finish the old episode before a new file begins for the next one. A *black box* is a recorder that keeps only
+//! the last seconds; a *snapshot* writes out messages that were buffered in memory.
 
 use super::clock::{wall_time, LogClock};
 use super::discovery::{Found, NewTopic};
@@ -28,7 +32,7 @@ pub(super) struct Intake {
     pub(super) taken_until: u64,
     /// How many messages that are not latched came before the first `/clock` message.
     pub(super) before_clock: u64,
-    /// The first message of a later episode ends the round of its subscription, and waits here.
+    /// Messages of a later episode that were already taken. They wait here until that episode begins.
     postponed: Vec<(TopicKey, Message, Vec<u8>)>,
     /// The clock was set back during a pause, so the next message needs a new file.
     needs_file: bool,
@@ -69,14 +73,14 @@ impl Intake {
         self.topics.iter().any(|topic| topic.name() == name)
     }
 
-    /// Each topic, and whether the bag has a message of it. Empty while the recorder is paused or has no clock.
+    /// Each topic, and whether the bag has a message of it. Empty during a pause, and before the first `/clock`
+    /// message.
     pub(super) fn recorded_topics<'a>(&'a self, output: &'a Output) -> impl Iterator<Item = (&'a str, bool)> {
         let is_recording = !self.is_paused && self.clock.now().is_some();
         let topics = self.topics.iter().filter(move |_| is_recording);
         topics.map(|topic| (topic.name(), output.has_messages_of(topic.channel)))
     }
 
-    /// The subscriptions of the recorded topics.
     pub(super) fn subscriptions(&self) -> impl Iterator<Item = &Arc<Subscription>> {
         self.topics.iter().flat_map(|topic| topic.tap.subscriptions())
     }
@@ -119,12 +123,13 @@ impl Intake {
         }
     }
 
-    /// Whether the bag would lack nothing without this topic.
+    /// Whether the topic can be removed without losing anything that the bag has, or is about to get.
     pub(super) fn is_unused(&self, key: &TopicKey, output: &Output) -> bool {
         self.postponed.is_empty() && self.find(key).ok().is_none_or(|index| self.topics[index].is_unused(output))
     }
 
-    /// Whether the open file has messages of this topic, which the next file would not repeat without a publisher.
+    /// Whether the open file is the last with messages of this topic, which has lost its publishers. That never applies
+    /// to static transforms, because every file repeats them.
     pub(super) fn ends_with_file(&self, key: &TopicKey, output: &Output) -> bool {
         let is_in_file = |index: usize| output.bag.file_has_messages_of(self.topics[index].channel);
         key.type_name != TRANSFORMS && self.find(key).is_ok_and(is_in_file)
@@ -212,8 +217,8 @@ impl Intake {
         }
     }
 
-    /// Takes the messages of the current episode that one subscription received before this round began. Returns true if
-    /// there was any.
+    /// Drains subscription `index` of topic `number`, up to the start of this round or the end of the current episode.
+    /// Returns true if it took a message.
     fn drain(&mut self, number: usize, index: usize, output: &mut Output, on_event: OnEvent<'_>) -> Result<bool> {
         let mut any = false;
         loop {
@@ -244,8 +249,8 @@ impl Intake {
                     self.split(output, on_event)?;
                 }
             }
-            // This message arrived during the round. Stop here, so that a fast topic cannot starve the others. An
-            // episode that is over has no more messages to come, and is taken to its end.
+            // This message arrived during the round. Stop here, so that a fast topic cannot starve the others. A past
+            // episode gets no further messages, so it is drained completely.
             if message.received > self.taken_until && self.clock.episode() == self.clock.newest_episode() {
                 return Ok(true);
             }
@@ -265,8 +270,10 @@ impl Intake {
     }
 
     fn write_waiting_latched(&mut self, number: usize, logged: Option<u64>, output: &mut Output) {
-        if let Some(logged) = logged.filter(|_| !self.is_paused) {
-            self.topics[number].write_waiting_latched(output, logged);
+        if !self.is_paused {
+            if let Some(logged) = logged {
+                self.topics[number].write_waiting_latched(output, logged);
+            }
         }
     }
 
@@ -326,7 +333,7 @@ impl Intake {
         Ok(())
     }
 
-    /// Writes the snapshot buffer, after the latched messages that held at its start.
+    /// Writes the snapshot buffer, preceded by the latched messages that were valid at its start.
     pub(super) fn write_snapshot(&self, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
         let now = self.clock.now().unwrap_or(0);
         output.write_snapshot(on_event, |start| {

@@ -1,8 +1,8 @@
 //! The latched messages of a topic: the messages that a new subscription would receive.
 //!
 //! The recorder writes them again at the start of each file, and after a pause. It also keeps the messages of
-//! publishers that have left, because those may still describe the robot, as `/robot_description` does. A black box
-//! does not repeat those, so they expire with the file during which their publisher left.
+//! publishers that have left (*departed*), because those may still describe the robot, as `/robot_description` does. A
+//! black box, which keeps only the last seconds, does not repeat those: they expire with its old files.
 
 use crate::file::chunk::{Chunk, Stamp};
 use shoal_rmw::tools::MAX_KEYS;
@@ -27,7 +27,7 @@ pub(super) struct Latched {
     pub(super) depth: usize,
     /// The wall-clock time at which the message's lifespan ends.
     pub(super) expires: u64,
-    /// Counts the latched messages of the topic in the order of their arrival, unless they were sorted by content.
+    /// The message's position among the topic's latched messages: the order of arrival, until `sort_by_content`.
     pub(super) number: u64,
     pub(super) stamp: Stamp,
     pub(super) data: Arc<[u8]>,
@@ -39,7 +39,6 @@ impl Latched {
     }
 }
 
-/// The latched messages of one publisher.
 #[derive(Clone, Default)]
 struct PublisherHistory {
     by_key: HashMap<Option<Key>, VecDeque<Latched>>,
@@ -53,7 +52,7 @@ impl PublisherHistory {
         self.bytes -= replaced.map(|message| message.data.len()).sum::<usize>();
         self.bytes += message.data.len();
         messages.push_back(message);
-        // The limits are exceeded by a margin first, so that the keys are not sorted for each message.
+        // Exceed the limits by an eighth before trimming, so that the keys are not sorted for each message.
         if self.by_key.len() > MAX_KEYS + MAX_KEYS / 8 || self.bytes > MAX_KEYED_BYTES + MAX_KEYED_BYTES / 8 {
             self.forget_oldest_keys();
         }
@@ -63,6 +62,7 @@ impl PublisherHistory {
         let newest = |messages: &VecDeque<Latched>| messages.back().map(|message| message.number);
         let mut keys: Vec<_> = self.by_key.iter().map(|(key, messages)| (newest(messages), *key)).collect();
         keys.sort_unstable();
+        // Always keep the most recently updated key.
         keys.pop();
         for (_, key) in keys {
             if self.by_key.len() <= MAX_KEYS && self.bytes <= MAX_KEYED_BYTES {
@@ -87,7 +87,8 @@ impl LatchedHistory {
             history.add(message);
             return;
         }
-        let (publisher, mut history) = (message.publisher, PublisherHistory::default());
+        let publisher = message.publisher;
+        let mut history = PublisherHistory::default();
         history.add(message);
         self.publishers.push((publisher, history));
         if self.publishers.len() > MAX_DEPARTED {
@@ -101,7 +102,8 @@ impl LatchedHistory {
         self.publishers.retain(|(gid, _)| !surplus.contains(gid));
     }
 
-    /// Forgets the publishers that have left, unless they have a message from the number `written` on.
+    /// Forgets the departed publishers, except those with an unwritten message: one whose number is `written` or
+    /// higher.
     pub(super) fn forget_all_departed(&mut self, living: &[Gid], written: u64) {
         let is_waiting = |history: &PublisherHistory| history.by_key.values().flatten().any(|it| it.number >= written);
         self.publishers.retain(|(gid, history)| living.contains(gid) || is_waiting(history));
@@ -110,8 +112,8 @@ impl LatchedHistory {
     /// Renumbers the messages with these numbers, so that their order does not depend on which publisher was first. The
     /// messages of one sender keep their order.
     ///
-    /// Node names would not do: tf2's `static_transform_publisher` has a random one, and a publisher that has left has
-    /// none. Messages are compared from their ends, because a stamp at the start may differ between runs.
+    /// Sorting by node name would not work: tf2's `static_transform_publisher` has a random name, and a departed
+    /// publisher has none. Messages are compared backwards, because a timestamp at the start may differ between runs.
     pub(super) fn sort_by_content(&mut self, numbers: Range<u64>) {
         fn backwards<'a>(messages: &'a [&mut Latched]) -> impl Iterator<Item = &'a u8> {
             messages.iter().flat_map(|message| message.data.iter()).rev()
@@ -144,7 +146,7 @@ impl LatchedHistory {
     }
 }
 
-/// The latched messages of a topic as they were at the start of each segment of the snapshot buffer.
+/// Reconstructs a topic's latched messages as of the start of any segment (flushed chunk) in the snapshot buffer.
 #[derive(Default)]
 pub(super) struct EarlierLatched {
     /// At the start of the oldest segment.
@@ -158,7 +160,7 @@ impl EarlierLatched {
         self.buffered.push_back((segment, message));
     }
 
-    /// Takes over the messages of the segments before `segment`, which have left the buffer.
+    /// Folds the messages of the segments before `segment`, which have left the buffer, into `oldest`.
     pub(super) fn advance_to(&mut self, segment: u64, current: &LatchedHistory) {
         let count = self.buffered.partition_point(|(own, _)| *own < segment);
         for (_, message) in self.buffered.drain(..count) {

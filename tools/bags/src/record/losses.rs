@@ -4,7 +4,7 @@ use crate::topic::yaml::Node;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-/// The beginnings of the keys under which the `custom_data` of a bag lists its losses.
+/// The prefixes of the keys under which the `custom_data` map in a bag's metadata lists the losses.
 const DROPPED: &str = "dropped ";
 const FAILED: &str = "not recorded ";
 
@@ -19,13 +19,11 @@ pub struct Losses {
 }
 
 impl Losses {
-    /// The entries for `custom_data`.
     pub(super) fn custom_data(&self) -> impl Iterator<Item = (String, String)> + '_ {
         let dropped = self.dropped.iter().map(|(topic, count)| (format!("{DROPPED}{topic}"), count.to_string()));
         dropped.chain(self.failed.iter().map(|(topic, reason)| (format!("{FAILED}{topic}"), reason.clone())))
     }
 
-    /// Reads the entries of `custom_data`.
     pub(crate) fn of_custom_data(custom_data: &Node) -> Losses {
         let mut losses = Losses::default();
         for (key, value) in custom_data.entries() {
@@ -40,7 +38,7 @@ impl Losses {
     }
 }
 
-/// The losses that concern the files which a black box still has.
+/// Lets losses expire in a black box, which removes its oldest files: only losses during the remaining files count.
 #[derive(Default)]
 pub(super) struct RecentLosses {
     /// For each file during which messages were lost, oldest first: its number, and the total at its end.

@@ -1,19 +1,19 @@
 //! The QoS profiles with which the recorded topics have to be played.
 //!
-//! A channel lists the distinct QoS profiles that its topic had when the recorder found it, and cannot change later. If
-//! the topic's publishers offer more than that, an entry of `custom_data` has the QoS profile for the player. A
-//! latched topic with several publishers always has an entry, because a channel lists equal QoS profiles only once.
+//! An MCAP channel lists the distinct QoS profiles that its topic had when the recorder found it, and cannot change
+//! later. If later publishers offer more, such as a deeper history, an entry in the `custom_data` of the bag's metadata
+//! gives the player a profile that covers all of them. A latched topic with several publishers always gets an entry,
+//! because its channel lists equal QoS profiles only once, and so hides how many histories there were.
 
 use crate::topic::{offer, profile};
 use shoal_client::FoundPublisher;
 use shoal_rmw::{Durability, Qos, SlotState};
 use std::collections::{BTreeMap, HashMap};
 
-/// What the publishers of each topic have offered so far. Both maps have the keys of `custom_data`.
+/// What the publishers of each topic have offered so far. Both maps are keyed by [`offer::custom_data_key`].
 #[derive(Default)]
 pub(super) struct Offers {
     known: HashMap<String, Qos>,
-    /// The entries for `custom_data`.
     pub(super) custom_data: BTreeMap<String, String>,
     /// The bag does not have the current `custom_data` yet.
     pub(super) have_changed: bool,
@@ -45,7 +45,8 @@ impl Offers {
                 offered.depth = known.depth;
             }
             needed = offer::widened(needed, offered);
-            // Histories that expire do not add up, or the player would keep 1,000 messages of `/rosout` for each node.
+            // The depths of latched publishers add up, unless their messages expire. Otherwise the player would keep
+            // 1,000 messages of `/rosout` for each node.
             if is_latched && detail.state == SlotState::Live && detail.qos.lifespan == Qos::INFINITE {
                 histories.push(detail.qos);
             }

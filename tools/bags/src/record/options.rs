@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The most messages that a publisher keeps for the recorder.
 pub(super) const MAX_DEPTH: u32 = 65_536;
 
-/// As many bytes as a publisher keeps for a recorder that sets no bound.
+/// The default for `buffer`. It equals the limit that a publisher applies by itself to a recorder without a bound.
 pub(super) const DEFAULT_BUFFER: u64 = 256 << 20;
 
 /// The settings of a recording.

@@ -1,4 +1,7 @@
-//! Decides when messages are flushed, when a file is full, and what a snapshot contains.
+//! Passes the recorder's messages to the bag, and decides when they are flushed and when a file is full.
+//!
+//! In snapshot mode, flushed messages go to a buffer in memory, which is written only on request. A *black box* writes
+//! short files and removes the oldest, so that the bag always covers the last seconds (its *span*).
 
 use super::control::Answer;
 use super::disk::Disk;
@@ -17,8 +20,8 @@ use std::time::{Duration, Instant};
 /// A chunk is written once it has this many bytes. Readers load a whole chunk at once.
 const TARGET_CHUNK_BYTES: usize = 1 << 20;
 
-/// The recorder flushes this long before the flush interval ends. Both the recorder and a follower poll, and the margin
-/// lets the follower get each message within the interval.
+/// The recorder flushes this long before the flush interval ends. Both the recorder and `shoal tail` poll, and the
+/// margin lets `shoal tail` get each message within the interval.
 const FLUSH_MARGIN: Duration = Duration::from_millis(40);
 
 /// A chunk with this many bytes is written even in the middle of a round.
@@ -28,12 +31,12 @@ const MAX_CHUNK_BYTES: u64 = 32 << 20;
 /// summary.
 const HEADROOM: u64 = 256 << 20;
 
-/// A black box spreads its time over this many files, and a file has at most this share of its size. Two such shares are
-/// for the open file, which has free space before its summary.
+/// A black box splits its span into `FILES_PER_SPAN` files, each with at most 1/`FILES_PER_SIZE` of its bytes. The open
+/// file is budgeted twice, because it has free space before its summary.
 const FILES_PER_SPAN: u32 = 4;
 const FILES_PER_SIZE: u64 = 8;
 
-/// A black box begins a file that costs no more than this even for one new message.
+/// A black box may begin a file for a single new message if the repeated data has at most this many bytes.
 const SMALL_OVERHEAD: u64 = 64 << 10;
 
 /// The messages of a recording on their way to its files.
@@ -50,7 +53,7 @@ pub(super) struct Output {
     max_file_size: u64,
     /// The size of the open file before its first new message: its header and the repeated latched messages.
     initial_size: u64,
-    /// How many messages of the open file are no reason to end it: the repeated ones, and the split events.
+    /// How many messages of the open file do not count as new: the repeated latched messages, and the split events.
     pub(super) idle_messages: u64,
     /// The open file of a black box has messages of a topic that has had no publisher for the whole span.
     pub(super) has_ended_topic: bool,
@@ -60,7 +63,7 @@ pub(super) struct Output {
     newest_message: Option<Duration>,
     /// With this buffer, messages are written only when a snapshot is requested.
     pub(super) snapshots: Option<SnapshotBuffer>,
-    /// The number of the last file that has begun with messages of the previous snapshot, or 0.
+    /// The number of the last file that repeats messages of the previous snapshot, or 0.
     overlapping_file: usize,
     /// The episode of the pending messages.
     episode: u64,
@@ -108,7 +111,7 @@ impl Output {
         Ok(())
     }
 
-    /// Lets the closed files age up to the time of a new message.
+    /// Advances the time by which the closed files age to that of a new message.
     pub(super) fn on_message(&mut self, time: Duration) {
         let newest = self.newest_message.get_or_insert(time);
         self.bag.recorded += time.saturating_sub(*newest);
@@ -155,7 +158,6 @@ impl Output {
         Ok(path)
     }
 
-    /// Whether the messages have to be written now.
     pub(super) fn is_due(&self) -> bool {
         self.chunk.size() >= TARGET_CHUNK_BYTES || self.time_to_flush().is_zero()
     }
@@ -174,7 +176,6 @@ impl Output {
         self.max_file_size - self.headroom()
     }
 
-    /// The time until the next periodic flush.
     pub(super) fn time_to_flush(&self) -> Duration {
         self.flush_interval.saturating_sub(self.flushed.elapsed())
     }
@@ -183,7 +184,8 @@ impl Output {
     /// starts at the first call that finds a new message.
     ///
     /// A file without new messages is never full. Otherwise an idle or paused recorder would write file after file, and
-    /// `max_files` would remove the files that have messages. So would two recorders that record each other's splits.
+    /// `max_files` would remove the files that have messages. Split events do not count as new, or two recorders would
+    /// trigger each other's splits.
     pub(super) fn is_full(&mut self, now: Duration) -> bool {
         let size = self.bag.size_of_file();
         if self.snapshots.is_some() || !self.has_new_messages() {
@@ -196,11 +198,12 @@ impl Output {
         // Repeated latched messages fill at most half of a file, even if they alone exceed `max_size`.
         let is_large = size >= self.max_size.max(2 * self.initial_size);
         let is_old = now.saturating_sub(*self.first_message.get_or_insert(now)) >= self.max_duration;
-        // Each file repeats the latched messages, and describes the topics. A black box runs for years, so it keeps a
-        // file until the new messages outweigh that. More copies of a large map would also push out recent messages.
+        // Each file repeats the latched messages and the topic descriptions. A black box runs for years, so it keeps a
+        // file open until the new messages outweigh that overhead. Copies of a large map would also displace recent
+        // messages.
         let overhead = self.initial_size + self.bag.cost_of_descriptions();
         let is_mostly_repeated = self.bag.is_always_complete && overhead > SMALL_OVERHEAD + (size - self.initial_size);
-        // Topics that come and go add to the overhead faster than to the messages, and would keep the file for ever.
+        // Short-lived topics add overhead faster than messages. Without `has_ended_topic`, the file would never end.
         is_at_limit || is_large || (is_old && (!is_mostly_repeated || self.has_ended_topic))
     }
 
@@ -228,7 +231,7 @@ impl Output {
         self.disk.sync(&self.bag, answers)
     }
 
-    /// Call this before [`write_snapshot`](Self::write_snapshot).
+    /// Flushes, and protects the coming files from removal. Call this before [`write_snapshot`](Self::write_snapshot).
     pub(super) fn prepare_snapshot(&mut self) -> Result<()> {
         self.flush()?;
         self.bag.protected_from = self.bag.files_begun();
@@ -288,7 +291,6 @@ impl Output {
     }
 }
 
-/// How many bytes the disk of a folder has left.
 pub(super) fn free_space(folder: &Path) -> Result<u64> {
     let disk =
         nix::sys::statvfs::statvfs(folder).map_err(|errno| at("ask for the free space of", folder)(errno.into()))?;

@@ -1,12 +1,12 @@
-//! Converts `--buffer` into the number of messages that a publisher keeps for the recorder.
+//! Converts `--buffer`, which is in bytes, into the number of messages that a publisher keeps for the recorder.
 //!
-//! A publisher takes no bound in bytes. So the bound is the number of recent messages that have filled the buffer.
-//! Until that has happened, the bound is estimated from the first messages.
+//! A publisher accepts only a bound in messages. The bound is therefore the number of recent messages whose sizes added
+//! up to the buffer's size. Until that many have arrived, the bound is estimated from the first messages.
 
 use super::options::{DEFAULT_BUFFER, MAX_DEPTH};
 use std::cmp::Ordering;
 
-/// How many messages a publisher keeps for the recorder at least.
+/// The lowest bound, however large the messages are.
 const MIN_DEPTH: u64 = 16;
 
 /// The sizes of the recent messages of a topic.
@@ -29,7 +29,7 @@ impl QueueBudget {
         self.messages += 1;
         self.bytes += size;
         self.largest = self.largest.max(size);
-        // One large message says nothing about the next ones.
+        // Ignore the largest message, because a single outlier does not predict the sizes of later ones.
         if self.bytes - self.largest >= self.buffer {
             *self = QueueBudget { filled_by: Some(self.messages - 1), ..QueueBudget::new(self.buffer) };
         }
@@ -44,8 +44,9 @@ impl QueueBudget {
         1 << depth.clamp(MIN_DEPTH, MAX_DEPTH.into()).ilog2()
     }
 
-    /// `None`: the publisher's own limit for recorders is better. That limit counts bytes, and is that of the default
-    /// buffer. A user who asks for more must not lose a burst of small messages because the first message was large.
+    /// Estimates the bound before the buffer was ever filled. `None`: rely on the publisher's own limit of
+    /// [`DEFAULT_BUFFER`] bytes. A larger buffer is not estimated from a single message: if that message is large, a
+    /// following burst of small messages would be lost.
     fn first_estimate(&self) -> Option<u64> {
         match (self.buffer.cmp(&DEFAULT_BUFFER), self.messages) {
             (Ordering::Equal, _) | (Ordering::Greater, 1) | (_, 0) => None,
@@ -54,7 +55,7 @@ impl QueueBudget {
         }
     }
 
-    /// How many messages fit into the buffer, if so many `messages` have so many `bytes`.
+    /// How many messages fit into the buffer, at an average size of `bytes / messages`.
     fn fitting(&self, messages: u64, bytes: u64) -> u64 {
         self.buffer.saturating_mul(messages) / bytes.max(1)
     }

@@ -3,6 +3,9 @@
 //! Messages wait in their publishers' memory. The recorder takes them in rounds a few milliseconds apart, so a fast
 //! publisher does not wake the recorder for each message. Only after an empty round does the recorder sleep until a
 //! message arrives.
+//!
+//! The same loop runs a *black box*, which keeps only the last seconds and saves them when a node dies, and a *passive*
+//! recorder, whose subscriptions no node can see. Losses are stored in `custom_data`, a map in the bag's metadata.
 
 use super::black_box::BlackBox;
 use super::clock::wall_time;
@@ -27,7 +30,6 @@ use std::time::{Duration, Instant};
 /// The time between two rounds while messages are arriving.
 const ROUND_PERIOD: Duration = Duration::from_millis(10);
 
-/// The time between two progress events.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 
 /// The least time between two counts of the losses. Each new count replaces `metadata.yaml`.
@@ -57,7 +59,7 @@ pub struct Recorder {
     counted: Instant,
     /// How many resets of the clock the bag lists.
     resets: u64,
-    /// Nodes that start now do not find the recorder. The bag says so.
+    /// The domain's files were removed, so nodes that start now cannot find the recorder. The bag is marked as such.
     is_cut_off: bool,
     begun: Instant,
     reported: Instant,
@@ -95,7 +97,7 @@ impl Recorder {
             // A node may die as soon as the caller has announced the recorder, and before the first round.
             opened.watch_graph(&context)?;
             wanted.bytes = opened.size;
-            // The black box has made sure of its room in memory, and checks the disk before each copy.
+            // A black box in a tmpfs has checked its room there already, and checks the disk before each copy.
             if wanted.memory.is_some() {
                 options.min_free = 0;
             }
@@ -145,12 +147,12 @@ impl Recorder {
         let closed = closed.and(self.output.disk.finish()).and(counted);
         let mut folder = self.output.bag.folder().to_owned();
         let closed = match (&end, self.black_box) {
-            // After a failure or on a full disk, the next recorder saves the black box as that of a crash.
+            // After a failure or on a full disk, leave the bag in place. The next recorder saves it as a crash.
             (End::Failed(_) | End::DiskFull(_), _) | (_, None) => closed,
             (_, Some(black_box)) => closed.and_then(|()| black_box.close(on_event)).map(|saved| folder = saved),
         };
         let closed = closed.and_then(|()| match self.output.bag.removed_while_open.take() {
-            // A black box has warned of the file.
+            // A black box has only warned about the removed file, which is not an error there.
             Some(path) if self.options.black_box.is_none() => Err(Error::FileRemoved { path }),
             _ if self.is_cut_off => Err(Error::CutOff),
             _ => Ok(()),
@@ -164,7 +166,7 @@ impl Recorder {
         Report { folder, end, files, messages, bytes, losses: self.losses, missing: self.discovery.missing(), notes }
     }
 
-    /// What the user has to know about the options and the recording, each as a sentence.
+    /// One sentence for each thing that the user should know about the options and the recording.
     fn notes(&self) -> Vec<String> {
         let mut notes = self.discovery.without_effect();
         notes.extend(self.discovery.missed().map(str::to_owned));
@@ -205,7 +207,8 @@ impl Recorder {
             .ok()
     }
 
-    /// The files of a black box are not for uploaders, because they are removed within seconds.
+    /// Creates the publisher that announces closed files. A black box has none, because it removes its files in
+    /// seconds.
     fn offer_split_events(&mut self, on_event: OnEvent<'_>) {
         if self.options.services.is_none() || self.black_box.is_some() {
             return;
@@ -228,12 +231,14 @@ impl Recorder {
         }
         loop {
             let (mut requests, Waiters { flushes, confirmations }) = self.control.take();
-            // The player of an older release includes a passive recorder in its run, but gives it no turns.
+            // A passive recorder ignores lock-step: an older player would include it in the run, but never give it a
+            // turn.
             let step_state = if self.options.is_passive { StepState::Free } else { self.context.step_state() };
             requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
             let is_asked = requests.stop || !flushes.is_empty() || !confirmations.is_empty();
             self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
-            // A step does not wait for a scan that was put off, not even for one from before the run.
+            // In lock-step, a postponed scan must happen now, even if the graph changed before the run: no step waits
+            // for it.
             let is_stepped = self.options.ends_with_lock_step || step_state == StepState::Running;
             // A request must not affect earlier messages, not even those of a publisher that no scan has found yet.
             if requests.is_new || is_asked || (is_stepped && self.discovery.is_due) {
@@ -286,8 +291,9 @@ impl Recorder {
         Ok((taken, self.write_what_is_due(round, on_event)?))
     }
 
-    /// Call this right after a scan. A publisher that the scan has missed then has no message in the bag yet, and the
-    /// next scan subscribes to it again.
+    /// Drops the topics that have lost their publishers, and have nothing left in the bag. Call this right after a
+    /// scan: a publisher that the scan missed then has no message in the bag yet, and the next scan subscribes to it
+    /// again.
     fn forget_ended_topics(&mut self) {
         let unused = self.discovery.gone().filter(|key| self.intake.is_unused(key, &self.output));
         let unused: Vec<_> = unused.cloned().collect();
@@ -331,7 +337,7 @@ impl Recorder {
         }
         self.intake.warn_without_clock(on_event);
         self.output.forget_missing_files(on_event)?;
-        // Files without new messages never expire, and would pile up in a loop of restarts.
+        // Split only if needed: files without new messages never expire, and would pile up in a restart loop.
         if self.output.has_new_messages() || !self.output.bag.has_closed_files() {
             self.intake.split(&mut self.output, on_event)?;
         }
@@ -357,7 +363,8 @@ impl Recorder {
             // topic is still pending. The later message then waits, so that chunks do not overlap in time.
             let is_sorted_by_wall_time = !round.must_flush && !self.options.uses_sim_time;
             let more_came = is_sorted_by_wall_time && self.intake.subscriptions().any(|it| it.has_data());
-            self.output.flush_all_but(&if more_came { self.intake.taken_until + 1..wall_time() } else { 0..0 })?;
+            let late = if more_came { self.intake.taken_until + 1..wall_time() } else { 0..0 };
+            self.output.flush_all_but(&late)?;
             let free = free_space(self.output.bag.folder())?;
             if free < self.options.min_free {
                 return Ok(Some(End::DiskFull(free)));
@@ -371,12 +378,14 @@ impl Recorder {
         Ok(None)
     }
 
+    /// Does the periodic housekeeping, and reports the progress.
     fn report(&mut self, on_event: OnEvent<'_>) -> Result<()> {
         if self.reported.elapsed() < PROGRESS_PERIOD {
             return Ok(());
         }
         self.reported = Instant::now();
         self.check_domain()?;
+        // Unused topics are dropped only after a scan, so request one.
         if self.discovery.gone().any(|key| self.intake.is_unused(key, &self.output)) {
             self.discovery.is_due = true;
         }
@@ -418,8 +427,8 @@ impl Recorder {
         self.store_custom_data()
     }
 
-    /// Marks the bag if the files of the domain were removed. The recorder goes on, because the nodes that it knows
-    /// still reach it.
+    /// Marks the bag as incomplete if the files of the domain were removed. Recording continues, because the nodes that
+    /// are already connected still reach the recorder.
     fn check_domain(&mut self) -> Result<()> {
         if self.is_cut_off || !self.context.is_cut_off() {
             return Ok(());
@@ -463,7 +472,6 @@ impl Recorder {
     }
 }
 
-/// What the recorder has to do in one round.
 #[derive(Clone, Copy)]
 struct Round {
     requests: Requests,

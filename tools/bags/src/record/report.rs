@@ -14,7 +14,6 @@ pub(crate) const INCOMPLETE: &str = "incomplete";
 /// The key under which `custom_data` says that a snapshot has repeated messages of an earlier one.
 pub(crate) const SNAPSHOTS_OVERLAP: &str = "snapshots overlap";
 
-/// The callback that receives the recorder's events.
 pub(super) type OnEvent<'a> = &'a mut dyn FnMut(Event);
 
 /// Something that happened while recording.

@@ -1,11 +1,13 @@
-//! The bags that a black box has saved: their names, and which of them make room for new ones.
+//! Names the bags that a black box (the crash recorder) saves after incidents, and removes surplus ones.
+//!
+//! A *repetition* is an incident with the same cause as a recent one, as when a node keeps crashing and restarting.
 
 use super::cause::{SaveCause, REPETITION_PERIOD};
 use crate::error::{at, Result};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// The end of the name of a repetition.
+/// The suffix in the name of a repetition's bag.
 const AGAIN: &str = "_again";
 
 /// The form of the time in a name, and its length.
@@ -95,9 +97,9 @@ pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
     Ok(())
 }
 
-/// The index of the bag to remove next, which is never the newest of several. Repetitions go first, so that a loop of
-/// restarts does not remove the incident that began it. Then go the bags whose cause a newer bag has too, so that a
-/// node which fails often does not remove the only bag of another node.
+/// The index of the bag to remove next, which is never the newest of several. Repetitions are removed first, so that a
+/// restart loop keeps the incident that began it. Next are bags whose cause a newer bag shares, so that a node that
+/// fails often does not displace the only bag of another node.
 fn least_needed(bags: &[(&Saved, SaveCause)]) -> usize {
     let is_unique = |index: usize| bags[index + 1..].iter().all(|(_, cause)| *cause != bags[index].1);
     (0..bags.len() - 1).min_by_key(|index| (!bags[*index].0.is_repetition, is_unique(*index))).unwrap_or(0)

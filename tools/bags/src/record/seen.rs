@@ -1,7 +1,7 @@
 //! The topics that a recorder has found so far, whether it records them or not.
 //!
-//! The final report needs them to name the options that had no effect. A black box runs for years, so it also uses this
-//! list to find the topics whose publishers have ended, and then removes those topics.
+//! The final report needs them to name the options that had no effect. A black box (the crash recorder) runs for years,
+//! so it also uses this list to find and drop the topics that have lost their publishers.
 
 use crate::topic::selection::Seen;
 use shoal_rmw::{TypeHash, TypeInfo};
@@ -34,7 +34,7 @@ struct SeenTopic {
     is_recorded: bool,
     /// Since when the scans have found no running publisher. `None`: the last scan has found one.
     absent_since: Option<Instant>,
-    /// The last scan has found a publisher. That may be an ended one whose process has not freed its slot yet.
+    /// The last scan found a publisher, possibly a closed one whose process has not freed its registry slot yet.
     is_found: bool,
 }
 
@@ -88,12 +88,10 @@ impl SeenTopics {
         self.topics.keys()
     }
 
-    /// The name and the type of each topic.
     pub(super) fn names(&self) -> Seen {
         self.all().map(|(key, _)| (key.name.clone(), key.type_name.clone())).collect()
     }
 
-    /// The name and the type of each topic that was recorded.
     pub(super) fn recorded_names(&self) -> Seen {
         let recorded = self.all().filter(|(_, is_recorded)| *is_recorded);
         recorded.map(|(key, _)| (key.name.clone(), key.type_name.clone())).collect()

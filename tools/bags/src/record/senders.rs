@@ -1,7 +1,7 @@
-//! Names the publisher of each message of a latched topic, so that a player can keep a history for each.
+//! Assigns a sender ID to each message of a latched topic, so that a player can keep a history for each publisher.
 //!
-//! A new publisher inherits the name of one that has left. So in a playback, the messages of a restarted node replace
-//! those from before the restart, and a loop of restarts needs no more histories.
+//! A new publisher inherits the ID of one that has left. During playback, the messages of a restarted node then replace
+//! those from before the restart, and a restart loop does not add a history for each restart.
 
 use super::latched::MAX_DEPARTED;
 use super::options::MAX_DEPTH;
@@ -11,7 +11,6 @@ use shoal_client::FoundPublisher;
 use shoal_rmw::tools::Origin;
 use shoal_rmw::{Durability, Gid, Qos};
 
-/// The publishers of one topic.
 #[derive(Default)]
 pub(super) struct Senders {
     /// The latched publishers that have sent something, oldest first.
@@ -20,9 +19,9 @@ pub(super) struct Senders {
     /// The topic has had a latched publisher.
     is_latched: bool,
     pub(super) has_journal: bool,
-    /// How many departed publishers keep their names.
+    /// How many publishers may have left before the ID of the oldest one is reused.
     spared: usize,
-    /// A publisher of static transforms has lost its name to a newer one.
+    /// The ID of a publisher of static transforms was reused.
     has_replaced: bool,
     has_warned: bool,
 }
@@ -53,7 +52,8 @@ impl Senders {
             return Some(*sender);
         }
         let mut sender = Sender { id: Sender::id_of(gid), depth: depth.max(1), lifespan };
-        // A journal without a publisher neither succeeds another publisher nor leaves.
+        // The message comes from a journal without a live publisher. A journal neither inherits an ID nor passes one
+        // on.
         if origin.latched.is_none() {
             return Some(sender);
         }
@@ -67,18 +67,23 @@ impl Senders {
 
     /// Returns a warning once, after the static transforms of a departed publisher were given up.
     pub(super) fn take_warning(&mut self, topic: &str) -> Option<String> {
-        if !self.has_replaced || std::mem::replace(&mut self.has_warned, true) {
+        if !self.has_replaced || self.has_warned {
             return None;
         }
+        self.has_warned = true;
         Some(format!(
             "more than {MAX_DEPARTED} publishers of {topic} have left. Later files, snapshots and playbacks that \
              start later lack the transforms of the oldest ones; keep the publishers of static transforms running"
         ))
     }
 
+    /// The index of the departed publisher whose ID a new publisher inherits.
     fn predecessor(&self, living: &[Gid]) -> Option<usize> {
         let has_left = |(gid, _): &(Gid, Sender)| !living.contains(gid);
         let departed = self.latched.iter().filter(|entry| has_left(entry)).count();
-        self.latched.iter().position(has_left).filter(|_| departed > self.spared)
+        if departed <= self.spared {
+            return None;
+        }
+        self.latched.iter().position(has_left)
     }
 }

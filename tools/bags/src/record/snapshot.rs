@@ -1,4 +1,5 @@
-//! The buffer of the newest messages, from which snapshots are written.
+//! Buffers the newest messages in memory, within a time and a size limit. A *snapshot* writes the buffer to the bag on
+//! request. The buffer is a queue of segments, each with the messages of one flush.
 
 use super::clock::wall_time;
 use super::options::Snapshots;
@@ -16,16 +17,17 @@ pub(super) struct Segment {
     episode: u64,
     /// The log time of the last message.
     last: u64,
-    /// When the recorder took the last message, on a clock that is never set.
+    /// When the recorder took the last message, on a monotonic clock.
     taken: Duration,
-    /// The time of the last message on a clock that runs like the log time, but is never set.
+    /// The time by which segments age. It advances with the log time, but ignores resets and forward jumps of the
+    /// clock.
     age_mark: Duration,
 }
 
 /// When a segment began.
 #[derive(Clone, Copy)]
 pub(super) struct SegmentStart {
-    /// Counts the segments of the recording.
+    /// The segment's sequence number within the recording.
     pub(super) number: u64,
     pub(super) logged: u64,
     pub(super) wall_time: u64,
@@ -39,7 +41,7 @@ pub(super) struct SnapshotBuffer {
     next_number: u64,
     /// The number of the first segment after the last snapshot.
     unwritten: u64,
-    /// The size limit has removed the last segment that left, although the time limit would have kept it.
+    /// The most recently dropped segment was dropped for size, although the time limit would have kept it.
     is_cut_short: bool,
 }
 
@@ -84,7 +86,6 @@ impl SnapshotBuffer {
         free
     }
 
-    /// The number of the oldest segment.
     pub(super) fn first_number(&self) -> u64 {
         self.next_number - self.segments.len() as u64
     }
@@ -94,12 +95,13 @@ impl SnapshotBuffer {
         self.next_number
     }
 
-    /// Records that a snapshot gets all segments of the buffer. Returns whether the previous one has some of them.
+    /// Marks all segments as written by a snapshot. Returns whether the previous snapshot had some of them, too.
     pub(super) fn mark_written(&mut self) -> bool {
-        self.first_number() < std::mem::replace(&mut self.unwritten, self.next_number)
+        let overlaps = self.first_number() < self.unwritten;
+        self.unwritten = self.next_number;
+        overlaps
     }
 
-    /// The segments of each episode.
     pub(super) fn episodes(&mut self) -> impl Iterator<Item = &mut [Segment]> {
         self.segments.make_contiguous().chunk_by_mut(|one, next| one.episode == next.episode)
     }

@@ -1,4 +1,7 @@
-//! One recorded topic: its subscriptions, and its latched messages.
+//! One recorded topic: takes its messages, gives them log times, and remembers the latched ones.
+//!
+//! Latched messages are written again at the start of each file or snapshot. Those that arrive during a pause, or
+//! before the first `/clock` message, *wait* until the recorder writes again.
 
 use super::clock::{wall_time, LogClock};
 use super::latched::{EarlierLatched, Latched, LatchedHistory};
@@ -28,12 +31,13 @@ pub(super) struct RecordedTopic {
     /// The topic has had a publisher behind a bridge.
     pub(super) is_bridged: bool,
     latched: LatchedHistory,
+    /// The latched messages at earlier times, for snapshots, which begin in the past.
     earlier: EarlierLatched,
-    /// How many latched messages have arrived, and how many of the first of them no longer wait to be written.
+    /// How many latched messages have arrived. Those numbered `latched_written` or higher still wait to be written.
     latched_count: u64,
     latched_written: u64,
-    /// How many of the first latched messages came before a lock-step run, while the nodes started in any order.
-    /// `None`: the recorder is not for such a run.
+    /// How many latched messages arrived before the lock-step run. Their order depends on which node started first, so
+    /// they are sorted by content. `None`: the recorder is not part of a lock-step run.
     latched_before_run: Option<u64>,
     /// No later message of this episode gets an earlier log time, so that readers keep the order of the topic.
     last_logged: u64,
@@ -128,14 +132,8 @@ impl RecordedTopic {
             sender: self.senders.of(info.gid, &origin, || living_publishers(&self.tap, &self.key.name)),
         };
         let episode = logged.map(|logged| logged.episode);
-        Ok(Some(Message {
-            received,
-            episode,
-            is_latched: origin.latched.is_some(),
-            publisher: info.gid,
-            origin,
-            stamp,
-        }))
+        let is_latched = origin.latched.is_some();
+        Ok(Some(Message { received, episode, is_latched, publisher: info.gid, origin, stamp }))
     }
 
     /// Adds a message to `chunk` that had to wait for its episode.
@@ -177,11 +175,14 @@ impl RecordedTopic {
 
     /// The key fields of a message's type. `None`: its publisher has no keys.
     fn key_fields(&mut self, origin: &Origin) -> Option<&KeyFields> {
-        if origin.is_keyed && self.key_fields.is_none() {
+        if !origin.is_keyed {
+            return None;
+        }
+        if self.key_fields.is_none() {
             let context = self.tap.subscriptions().first()?.context();
             self.key_fields = context.key_fields(&self.key.name, &self.key.type_info());
         }
-        self.key_fields.as_ref().filter(|_| origin.is_keyed)
+        self.key_fields.as_ref()
     }
 
     fn add_latched(&mut self, message: Latched, output: &Output, is_written: bool) {
@@ -216,7 +217,7 @@ impl RecordedTopic {
         }
     }
 
-    /// Repeats no latched message of a publisher that has left. Static transforms stay valid without their publishers.
+    /// Forgets the latched messages of publishers that have left, except static transforms, which stay valid.
     pub(super) fn forget_departed(&mut self) {
         if !self.latched.is_empty() && self.key.type_name != TRANSFORMS {
             self.latched.forget_all_departed(&living_publishers(&self.tap, &self.key.name), self.latched_written);
@@ -228,8 +229,8 @@ impl RecordedTopic {
         self.losses.of(self.tap.lost())
     }
 
-    /// Whether the topic has no message and no loss in the bag, and none on the way there. A topic with a journal is
-    /// never unused, because another subscription would read the journal again.
+    /// Whether the topic has no messages or losses in the bag, and no pending messages. A topic with a journal is never
+    /// unused, because subscribing again would read the journal a second time.
     pub(super) fn is_unused(&self, output: &Output) -> bool {
         let has_unread = || self.tap.subscriptions().iter().any(|subscription| subscription.has_data());
         let is_kept = output.has_messages_of(self.channel) || !self.latched.is_empty() || self.senders.has_journal;
@@ -245,8 +246,8 @@ impl RecordedTopic {
         }
     }
 
-    /// Adds the latched messages that held at the start of a snapshot to `chunk`. `None`: the snapshot has no other
-    /// messages, and begins at the log time `now`.
+    /// Adds the latched messages that were valid at the `start` of a snapshot to `chunk`. If `start` is `None`, the
+    /// snapshot has no other messages, and begins at the log time `now`.
     pub(super) fn write_latched_at(&self, chunk: &mut Chunk, start: Option<SegmentStart>, now: u64) {
         let valid = match start {
             Some(start) => self.earlier.at(start.number, &self.latched).valid_at(start.wall_time),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const TOPIC: &str = "/events/write_split";
 
-/// rosbag2 keeps one event. But a snapshot may close several files at once, and an uploader may be busy.
+/// rosbag2 uses a depth of 1. But a snapshot may close several files at once, and an uploader may be busy.
 const DEPTH: u32 = 100;
 
 /// Publishes an event for each closed file.

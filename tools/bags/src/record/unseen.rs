@@ -1,5 +1,6 @@
-//! The topics that a passive recorder may not see. Lazy drivers, and nodes with intra-process communication, send a
-//! message through the middleware only for a subscription in another process, and do not count a passive one.
+//! Warns about topics that a passive recorder may miss. Publishers do not count a passive recorder's subscriptions. But
+//! lazy drivers, and nodes with intra-process communication, send a message through the middleware only if they count a
+//! subscription in another process.
 
 use super::split_events;
 use shoal_client::counts;
@@ -19,15 +20,15 @@ const REASON: &str = "With --passive, lazy drivers and nodes with intra-process 
 /// The topics that have a publisher to which no other process subscribes.
 #[derive(Default)]
 pub(super) struct UnseenTopics {
-    /// Since when each topic has been like that. `None`: the user has been warned.
+    /// Since when each topic has had such a publisher. `None`: the user has been warned about the topic.
     since: BTreeMap<String, Option<Instant>>,
-    /// Those publishers.
+    /// The publishers to which no other process subscribes.
     publishers: Vec<Detail>,
     warned: Option<Instant>,
 }
 
 impl UnseenTopics {
-    /// Call this after each change of the graph, which has no passive subscriptions.
+    /// Call this after each change of the graph. `graph` does not list passive subscriptions.
     pub(super) fn update(&mut self, graph: &[Detail]) {
         let mut readers = HashMap::<&str, Vec<u64>>::new();
         for subscription in graph.iter().filter(|entry| entry.kind == Kind::Subscription) {
@@ -45,7 +46,8 @@ impl UnseenTopics {
         }
     }
 
-    /// A warning of the topics that have no message, or a publisher that has sent none. It names each topic once.
+    /// A warning about the topics that have no message in the bag, or a publisher that has never sent one. `recorded`
+    /// yields each topic, and whether the bag has a message of it. No topic is reported twice.
     pub(super) fn warning<'a>(
         &mut self,
         context: &Context,
@@ -58,12 +60,9 @@ impl UnseenTopics {
         let silent = self.publishers.iter().filter(|publisher| !counts::has_sent(context.registry(), publisher));
         let silent: BTreeSet<&str> = silent.map(|publisher| publisher.name.as_str()).collect();
         for (name, _) in recorded.filter(|(name, has_messages)| !has_messages || silent.contains(name)) {
-            if self
-                .since
-                .get_mut(name)
-                .and_then(|since| since.take_if(|time| time.elapsed() >= FIRST_MESSAGE_TIMEOUT))
-                .is_some()
-            {
+            let Some(since) = self.since.get_mut(name) else { continue };
+            if since.is_some_and(|time| time.elapsed() >= FIRST_MESSAGE_TIMEOUT) {
+                *since = None;
                 names.push(name);
             }
         }

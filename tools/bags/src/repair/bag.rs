@@ -1,7 +1,8 @@
 //! Repairs the files of a bag and its `metadata.yaml`. An undamaged bag is not changed.
 //!
-//! `metadata.yaml` is written after the files, because its new counts are true only of the repaired files. If the repair
-//! fails or is killed before that, each repaired file has its own mark, and the old counts still show what is missing.
+//! `metadata.yaml` is written last, because its new counts hold only for the repaired files. If the repair is
+//! interrupted before that, no damage is hidden: each repaired file has a record that marks it as incomplete, and the
+//! old counts still show what is missing. A *short copy* is a file that was truncated after it was recorded.
 
 use super::description;
 use super::file::{repair, Repaired};
@@ -62,7 +63,9 @@ pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<
         Err(Error::Description { path, .. }) => Bag::in_folder(folder_of(&path), None)?,
         found => found?,
     };
-    let (mut checked, mut failure, mut obstacles) = (Vec::new(), None, Vec::new());
+    let mut checked = Vec::new();
+    let mut obstacles = Vec::new();
+    let mut failure = None;
     for file in bag.present().iter().filter(|file| bag.folder.is_none() || !is_empty(file)) {
         match check(file, &bag) {
             Ok(contents) => checked.push(contents),
@@ -215,7 +218,7 @@ fn describe(bag: &Bag, checked: &[Contents], on_event: &mut dyn FnMut(RepairEven
     Ok(Some(Update { path: folder.join(metadata::NAME), text, replaces_own, remarks }))
 }
 
-/// The damage that readers could no longer see after the repair, and how to end their warning.
+/// Describes the damage that readers could no longer detect after the repair, followed by advice on clearing the mark.
 fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut found = Vec::new();
@@ -225,7 +228,8 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
     for file in files.iter().filter(|file| file.fault_count > 0) {
         found.push(description::corrupted(&file.path));
     }
-    // A recorder that is killed leaves only its newest messages in an open file, and has counted no others.
+    // A killed recorder leaves only its last file with messages open, and never counts unwritten messages. An open file
+    // is therefore damage if the total is too low, or if a later file has messages.
     let counted = bag.metadata.as_ref().and_then(Metadata::messages).unwrap_or(0);
     let has_fewer = bag.missing().is_empty() && counted > files.iter().map(Contents::messages).sum();
     let contents = |path: &Path| files.iter().find(|file| file.path.file_name() == path.file_name());
@@ -234,7 +238,7 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
             let is_open = is_empty(path) || contents(path).is_some_and(|file| file.ending != Ending::Closed);
             let mut later = track[index + 1..].iter().filter_map(|path| contents(path));
             let is_short = contents(path).is_some_and(|file| bag.listing.counts.short_copy_of(file).is_some());
-            if is_short || is_open && (has_fewer || later.any(|file| file.messages() > 0)) {
+            if is_short || (is_open && (has_fewer || later.any(|file| file.messages() > 0))) {
                 found.push(description::lost_end(path));
             }
         }

@@ -1,5 +1,5 @@
-//! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change, and
-//! `custom_data` names the damage. Other keys stay, unless stock readers would refuse them.
+//! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change, and `custom_data`
+//! names the damage. Other keys stay, unless rosbag2 or `rosbags` (the *stock* readers) would refuse them.
 
 use super::stock::{self, fresh, is_entry_of, new_topic};
 use crate::check::contents::{Contents, TopicContents};
@@ -69,7 +69,7 @@ fn keep(path: &Path, text: &[u8]) -> Result<PathBuf> {
     replace(&copy, text, true).map(|()| copy)
 }
 
-/// The reason for a file with corrupted bytes.
+/// The text with which a file with corrupted bytes is marked as incomplete.
 pub(super) fn corrupted(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     format!("{name} had corrupted bytes, so messages may be missing or altered")
@@ -111,7 +111,7 @@ fn set_topics(top: &mut Node, files: &[Contents], listing: &Listing) {
         let edit = listing.edit(&channel);
         channel.type_name = edit.type_name.unwrap_or(channel.type_name);
         let profiles = numbered_profiles(&channel);
-        // Of the entries of its topic, a channel gets one with its QoS profiles and without another channel, if it can.
+        // Among the entries of its topic, prefer one with the same QoS profiles, and then one that is still unused.
         let best = (0..entries.len()).filter(|at| is_entry_of(&entries[*at], &channel)).min_by_key(|at| {
             let listed = profile::with_numbers(entries[*at].at("topic_metadata").at("offered_qos_profiles"));
             (listed != profiles, counts[*at] > 0)

@@ -1,4 +1,4 @@
-//! Repairing one MCAP file.
+//! Repairs one MCAP file: writes a copy, verifies it, and replaces the original.
 
 use super::copy::RepairedCopy;
 use super::description;
@@ -24,8 +24,8 @@ pub struct Repaired {
 /// Repairs, indexes and closes one MCAP file. [`repair_bag`](crate::repair_bag) also updates `metadata.yaml`.
 ///
 /// Only an incomplete record at the end of the file is removed. Damaged chunks and other unreadable bytes stay in the
-/// file, in a record that readers skip. Such a file is marked as incomplete, and so is a short copy. The disk needs room
-/// for a second copy of the file.
+/// file, in a record that readers skip. Such a file is marked as incomplete, and so is a truncated copy
+/// (`is_short_copy`). The disk needs room for a second copy of the file.
 ///
 /// # Errors
 /// The file is still being written, is not an MCAP file, or cannot be replaced. The file is then unchanged.
@@ -42,8 +42,8 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     if !fs::try_lock(&old).map_err(at("lock", path))? {
         return Err(growing());
     }
-    let age = |file: &File| file.metadata().and_then(|found| Ok((found.len(), found.modified()?)));
-    let age_before = age(&old).map_err(at("read", path))?;
+    let version = |file: &File| file.metadata().and_then(|found| Ok((found.len(), found.modified()?)));
+    let version_before = version(&old).map_err(at("read", path))?;
     let scan = Scan::read(&old).map_err(at("read", path))?;
     let scan = scan.ok_or_else(|| format::error(path, &old))?;
     let before = scan.into_contents(path, false);
@@ -60,7 +60,7 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     let copy = RepairedCopy::write(path, &old, &damage)?;
     let after = copy.read_back(&before)?;
     // Other recorders hold no lock. If one has written meanwhile, replacing the file would lose its messages.
-    if age(&old).map_err(at("read", path))? != age_before {
+    if version(&old).map_err(at("read", path))? != version_before {
         return Err(growing());
     }
     copy.replace(&old)?;

@@ -1,6 +1,7 @@
 //! Writes the sections of a scanned file to the repaired copy.
 //!
-//! Messages get a checksum only if one has confirmed them in the old file.
+//! A new chunk gets a checksum only if a checksum in the old file has confirmed its messages. Otherwise the repair
+//! would vouch for bytes that may be corrupted.
 
 use crate::check::scan::Section;
 use crate::error::{at, Result};
@@ -26,7 +27,6 @@ const DAMAGED: u8 = PRIVATE;
 /// Messages without an index are written in chunks of this size.
 const CHUNK_BYTES: usize = 4 << 20;
 
-/// Bytes are copied in pieces of this size.
 const BUFFER_SIZE: usize = 1 << 20;
 
 pub(super) struct Rewrite<'a> {
@@ -137,10 +137,9 @@ impl<'a> Rewrite<'a> {
         };
         self.chunk.add_copy(stamp, data);
         if self.chunk.size() >= CHUNK_BYTES {
-            self.flush()
-        } else {
-            Ok(())
+            self.flush()?;
         }
+        Ok(())
     }
 
     fn flush(&mut self) -> Result<()> {

@@ -1,5 +1,5 @@
-//! What stock readers, such as rosbag2 and `rosbags`, need of `metadata.yaml`. Our own readers need less, because they
-//! read the rest from the files.
+//! Checks and completes `metadata.yaml` for *stock* readers: rosbag2 and the Python package `rosbags`. They need more
+//! of that file than shoal does, which reads the rest from the bag's files. `top` is always the map below [`TOP`].
 
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result};
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 const TOPICS: &str = "topics_with_message_count";
 const PROFILES: &str = "offered_qos_profiles";
 
-/// The keys that rosbag2 requires, each from a metadata version on.
+/// The keys that rosbag2 requires, each with the first metadata version that has it.
 const KEYS: [(&str, u32); 10] = [
     ("version", 0),
     ("duration", 0),
@@ -53,9 +53,9 @@ pub(crate) fn accepts(bag: &Bag, files: &[Contents]) -> bool {
 /// Whether `metadata.yaml` can describe these files: it has one storage format and one compression for all.
 pub(super) fn has_format(bag: &Bag, files: &[Contents]) -> bool {
     let is_by_file = bag.metadata.as_ref().and_then(Metadata::compression).is_some_and(|(mode, _)| mode == "file");
-    // Where rosbag2 has left a decompressed copy, it goes on reading the compressed file.
+    // A decompressed copy next to a compressed file counts as compressed, because rosbag2 reads the compressed one.
     let is_zstd = |file: &Contents| {
-        file.packing == Some(FileCompression::Zstd) || is_by_file && beside(&file.path, ".zstd").is_file()
+        file.packing == Some(FileCompression::Zstd) || (is_by_file && beside(&file.path, ".zstd").is_file())
     };
     let has_one_compression = files.iter().all(|file| file.packing.is_none()) || files.iter().all(is_zstd);
     has_one_compression && files.windows(2).all(|pair| pair[0].storage == pair[1].storage)
@@ -112,14 +112,15 @@ fn correct_topic(entry: &mut Node, files: &[Contents], version: u32) {
     }
 }
 
-/// Renames the files of the folder that rosbag2 would not find, and states whether they are compressed as a whole.
+/// Corrects the listed names under which rosbag2 would not find a file, and the entries for whole-file compression.
 fn correct_files(top: &mut Node, folder: &Path) {
     let version = version(top);
     let mut names = top.at("relative_file_paths").items().to_vec();
     let mut packings = Vec::new();
     for name in &mut names {
         let ours = resolve(folder, name.text());
-        // rosbag2 leaves a decompressed copy next to a compressed file. Our readers prefer that copy.
+        // `ours` is the file that shoal reads, and `theirs` the one that rosbag2 reads. shoal prefers a decompressed
+        // copy.
         let theirs = base(folder, version).join(name.text()).canonicalize().ok();
         let theirs = theirs.filter(|theirs| ours.canonicalize().is_ok_and(|ours| ours.parent() == theirs.parent()));
         if theirs.is_none() && ours.is_file() && folder_of(&ours) == folder {
@@ -148,7 +149,7 @@ fn base(folder: &Path, version: u32) -> PathBuf {
 /// The name under which `metadata.yaml` lists a file of its folder.
 pub(super) fn name_of(file: &Path, folder: &Path, version: u32) -> Node {
     let real = folder.canonicalize().unwrap_or_default();
-    let prefix = real.file_name().filter(|_| version < NAMES_WITHOUT_FOLDER).unwrap_or_default();
+    let prefix = if version < NAMES_WITHOUT_FOLDER { real.file_name().unwrap_or_default() } else { Default::default() };
     Node::Text(Path::new(prefix).join(file.file_name().unwrap_or_default()).to_string_lossy().into_owned())
 }
 

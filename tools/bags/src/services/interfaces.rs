@@ -1,8 +1,8 @@
-//! The types of the package `rosbag2_interfaces`, and their messages by the names of their fields.
+//! Provides the types of the package `rosbag2_interfaces`, and encodes and decodes their messages by field name.
 //!
 //! A client matches only a server with the same type hash. So shoal uses the installed version of each type, or Jazzy's
-//! version if the package is not installed. Newer versions of rosbag2 have added fields. So the CDR layout follows the
-//! installed type, and response fields that shoal does not set are zero.
+//! version if the package is not installed. Newer versions of rosbag2 have added fields, so the CDR layout is derived
+//! from the type at run time. Response fields that shoal does not set are zero.
 
 use crate::topic::installed;
 use shoal_message::msg::parse_definition;
@@ -20,21 +20,20 @@ const JAZZY: [(&str, &str, &str); 7] = [
     ("Snapshot", "", "bool success"),
 ];
 
-/// The deepest nesting of types that is supported.
 const MAX_NESTING: usize = 8;
 
 /// The type with this short name, such as `Pause`.
 pub(super) fn model(short: &str) -> Option<TypeModel> {
     let name = format!("rosbag2_interfaces/srv/{short}");
     let (_, request, response) = JAZZY.into_iter().find(|(known, ..)| *known == short).unwrap_or_default();
-    installed::model(&installed::prefixes(), &name).or_else(|| service(&name, request, response))
+    installed::installed_type(&name).or_else(|| service(&name, request, response))
 }
 
 /// The type of `/events/write_split`.
 pub(crate) fn write_split_event() -> Option<TypeModel> {
     let name = "rosbag2_interfaces/msg/WriteSplitEvent";
     let jazzy = "string closed_file\nstring opened_file\nstring node_name";
-    installed::model(&installed::prefixes(), name).or_else(|| parse_definition(name, jazzy))
+    installed::installed_type(name).or_else(|| parse_definition(name, jazzy))
 }
 
 fn service(name: &str, request: &str, response: &str) -> Option<TypeModel> {
@@ -43,7 +42,6 @@ fn service(name: &str, request: &str, response: &str) -> Option<TypeModel> {
     Some(TypeModel::service(name, message("Request", request)?, message("Response", response)?))
 }
 
-/// The value of a field.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
     /// An integer or a `bool`, zero-extended to 64 bits. For a sequence this is its length.

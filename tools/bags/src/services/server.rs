@@ -1,4 +1,4 @@
-//! The thread that answers the control services.
+//! The thread that answers rosbag2's control services, such as `pause`, for the recorder and the player.
 
 use super::interfaces::{self, Fields, Layout};
 use crate::topic::Serialized;
@@ -22,7 +22,6 @@ pub(crate) struct Server {
     thread: Option<JoinHandle<()>>,
 }
 
-/// A service in the graph.
 struct Offered<C: 'static> {
     call: &'static Call<C>,
     service: Arc<Service>,
@@ -39,7 +38,8 @@ impl Server {
         control: C,
     ) -> Result<Server> {
         let offered = calls.iter().map(|call| Offered::new(node, owner, call)).collect::<Result<Vec<_>>>()?;
-        let (context, stop) = (node.context().clone(), GuardCondition::new(node.context()));
+        let context = node.context().clone();
+        let stop = GuardCondition::new(&context);
         let stopped = stop.clone();
         let serve = move || {
             let services = offered.iter().map(|one| Waitable::Service(&one.service));

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(crate) use shoal_message::idl::prefixes;
 
-/// The type as it is installed below one of these prefixes.
+/// The type as it is installed below one of these prefixes, which are the folders of `AMENT_PREFIX_PATH`.
 pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
     let described = described_model(prefixes, type_name)?;
     // The description in JSON has no keys.
@@ -20,8 +20,8 @@ pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> 
     Some(keyed.map_or(described, |keys| keys.model().clone()))
 }
 
-/// The installed version of the type that has this hash. An overlay may hide that version, so the prefixes are left out
-/// one by one.
+/// The installed version of the type that has this hash. An overlay workspace may hide that version, so the search is
+/// repeated with ever fewer leading prefixes.
 pub(crate) fn model_with_hash(prefixes: &[PathBuf], type_name: &str, hash: &TypeHash) -> Option<TypeModel> {
     (0..prefixes.len()).filter_map(|skipped| model(&prefixes[skipped..], type_name)).find(|model| model.hash() == *hash)
 }
@@ -69,7 +69,6 @@ fn model_from_idl(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
     })
 }
 
-/// The fields of one message type.
 fn fields_from_idl(prefixes: &[PathBuf], type_name: &str) -> Option<Vec<Field>> {
     // rosidl writes these files in Latin-1. Only comments and constants have characters beyond ASCII.
     let idl = read(prefixes, type_name, "idl")?;
@@ -106,7 +105,6 @@ pub(crate) struct Definitions {
 }
 
 impl Definitions {
-    /// Searches the folders of `AMENT_PREFIX_PATH`.
     pub(crate) fn installed() -> Definitions {
         Definitions::below(prefixes())
     }
@@ -127,8 +125,8 @@ impl Definitions {
         found
     }
 
-    /// Works like [`of`](Self::of), but gives only the version of the type that has this hash. An overlay may hide that
-    /// version, so the prefixes are left out one by one. A hash of version 0 stands for any version.
+    /// Works like [`of`](Self::of), but returns only the version of the type that has this hash, even if an overlay
+    /// workspace hides it. An unknown hash matches any version.
     pub(crate) fn with_hash(&mut self, type_name: &str, hash: &TypeHash) -> Option<Arc<str>> {
         let first = self.of(type_name)?;
         let fits = |text: &str| parse_definition(type_name, text).is_some_and(|model| model.hash() == *hash);

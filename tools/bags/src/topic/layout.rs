@@ -3,12 +3,12 @@
 
 use shoal_message::{Container, Element, Scalar, TypeModel, MAX_NESTING};
 
-/// The most parts of a layout. A short definition can nest its types so that they have billions.
+/// The most parts of a layout. Without a limit, a short definition with nested types could expand to billions.
 const MAX_PARTS: usize = 1 << 16;
 
 #[derive(PartialEq)]
 enum Part {
-    /// An integer, a character or a boolean of so many bytes.
+    /// An integer, a character or a boolean, with its size in bytes.
     Integer(usize),
     Float(usize),
     String,

@@ -25,7 +25,7 @@ pub(crate) fn read(text: &str) -> Vec<Qos> {
     profiles.collect()
 }
 
-/// What [`read`] cannot understand of QoS profiles that a user has edited, as the predicate of a sentence.
+/// Describes what [`read`] cannot understand in QoS profiles that a user has edited. The text completes "the QoS ...".
 pub(crate) fn mistake(text: &str) -> Option<String> {
     let profiles = match yaml::parse(text).map(|document| document.root) {
         Ok(Node::List(profiles)) => profiles,
@@ -33,7 +33,7 @@ pub(crate) fn mistake(text: &str) -> Option<String> {
         Ok(_) => return Some("is not a list".into()),
         Err(reason) => return Some(format!("cannot be read ({reason})")),
     };
-    // Recorders write numbers for the values that their middleware does not know.
+    // Unknown numbers are not mistakes: recorders write them for values that their middleware does not know.
     let mut named = profiles.iter().flat_map(Node::entries).filter(|(_, value)| value.text().parse::<i64>().is_err());
     let (policy, value) = named.find(|(policy, value)| set(&mut Qos::default(), policy, value).is_none())?;
     Some(format!("has the unknown setting '{}: {}'", policy.escape_debug(), value.text().escape_debug()))
@@ -76,8 +76,8 @@ fn duration(value: &Node) -> Option<i64> {
     Some(i64::try_from(total).ok().filter(is_limit).unwrap_or(Qos::INFINITE))
 }
 
-/// A QoS profile that matches every subscription that matched any of `profiles`. One publisher may have to
-/// stand for all, so the depth is the sum of the recorded depths.
+/// A QoS profile that matches every subscription that matched any of `profiles`. One publisher may have to replace all
+/// recorded ones, so the depth is the sum of their depths.
 ///
 /// The history is always KEEP_LAST, so that the player never waits for a subscription.
 pub(crate) fn offer(name: &str, type_name: &str, profiles: &[Qos]) -> Qos {
@@ -105,7 +105,7 @@ pub(crate) fn offer(name: &str, type_name: &str, profiles: &[Qos]) -> Qos {
     offer
 }
 
-/// A QoS profile that offers all that either of two results of [`offer`] does. Their depths do not add up.
+/// Combines two results of [`offer`] into a profile that covers both. The depth is the larger one, not the sum.
 pub(crate) fn widened(one: Qos, other: Qos) -> Qos {
     Qos { depth: one.depth.max(other.depth), ..offer("", "", &[one, other]) }
 }

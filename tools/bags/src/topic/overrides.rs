@@ -15,17 +15,13 @@ const DURATIONS: [&str; 3] = ["deadline", "lifespan", "liveliness_lease_duration
 pub(crate) struct Override {
     /// Policies that the file does not set have their defaults.
     pub(crate) qos: Qos,
-    /// Whether the file sets the durability to VOLATILE.
     pub(crate) is_volatile: bool,
-    /// Whether the file sets the durability at all.
     pub(crate) has_durability: bool,
     /// Whether the file sets a depth other than 0.
     pub(crate) has_depth: bool,
-    /// How many policies the file sets.
     pub(crate) policy_count: usize,
 }
 
-/// The contents of an overrides file.
 #[derive(Debug, Default)]
 pub(crate) struct Overrides {
     topics: BTreeMap<String, Override>,
@@ -42,7 +38,6 @@ impl std::ops::Deref for Overrides {
     }
 }
 
-/// Reads the overrides file, if `path` names one.
 pub(crate) fn read(path: Option<&Path>) -> Result<Overrides> {
     let Some(path) = path else { return Ok(Overrides::default()) };
     let text = yaml::read_edited_text(path).map_err(at("read", path))?;

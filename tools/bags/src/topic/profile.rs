@@ -26,8 +26,8 @@ const VALUE_NAMES: [(&str, &[&str]); 4] = [
     ("liveliness", &["system_default", "automatic", "manual_by_node", "manual_by_topic", "unknown", "best_available"]),
 ];
 
-/// Another program's list of QoS profiles, with numbers in place of names, and defaults for missing policies. No value
-/// changes, not even `unknown`, because `rosbags` finds the messages of a topic by comparing QoS profiles.
+/// Converts another program's list of QoS profiles to numbers in place of names, with defaults for missing policies. No
+/// value changes, not even `unknown`, because the Python package `rosbags` matches channels by their QoS profiles.
 pub(crate) fn with_numbers(list: &Node) -> Vec<Node> {
     if let Node::Text(text) = list {
         return yaml::parse(text).map(|found| found.root.items().iter().map(numbered).collect()).unwrap_or_default();

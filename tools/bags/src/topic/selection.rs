@@ -123,11 +123,12 @@ impl Selection {
         Ok(Selection { wanted, matching: matching?, except: except?, never: never? })
     }
 
-    /// The topics that are named, if nothing else is asked for.
+    /// The named topics, if the selection consists of nothing else.
     pub(crate) fn only_topics(&self) -> Option<&BTreeSet<String>> {
         let Wanted { named, all_topics, all_services, all_actions, matching, .. } = &self.wanted;
         let has_others = [&named.services, &named.actions, &named.types].iter().any(|names| !names.is_empty());
-        (!(has_others || *all_topics || *all_services || *all_actions || matching.is_some())).then_some(&named.topics)
+        let is_broad = *all_topics || *all_services || *all_actions || matching.is_some();
+        (!has_others && !is_broad).then_some(&named.topics)
     }
 
     /// The topics, services and actions that are selected by name.
@@ -140,19 +141,20 @@ impl Selection {
     pub fn has(&self, topic: &str, type_name: &str) -> bool {
         let Wanted { named, excluded, .. } = &self.wanted;
         let is_chosen = self.is_among_all(topic, type_name) || is_found(self.matching.as_ref(), topic);
-        let is_wanted = named.has(topic) || is_chosen && !is_found(self.except.as_ref(), topic);
+        let is_wanted = named.has(topic) || (is_chosen && !is_found(self.except.as_ref(), topic));
         is_wanted
             && !excluded.has(topic)
             && !excluded.types.contains(type_name)
             && !is_found(self.never.as_ref(), topic)
     }
 
+    /// Whether a topic is selected by one of the `all_*` options, or by its type.
     fn is_among_all(&self, topic: &str, type_name: &str) -> bool {
         let Wanted { named, all_topics, all_services, all_actions, hidden, .. } = &self.wanted;
         let is_topic = service_of(topic).is_none() && (*hidden || !topic.contains("/_"));
-        is_topic && (*all_topics || named.types.contains(type_name))
-            || *all_services && service_of(topic).is_some()
-            || *all_actions && action_of(topic).is_some()
+        (is_topic && (*all_topics || named.types.contains(type_name)))
+            || (*all_services && service_of(topic).is_some())
+            || (*all_actions && action_of(topic).is_some())
     }
 
     /// The topics that were selected by name, including those of services and actions, but are not in `seen`.
@@ -213,6 +215,7 @@ impl Names {
     }
 
     fn missing(&self, seen: &Seen) -> Vec<String> {
+        // `seen` is sorted, so the first topic at or after `name` shows whether that name or prefix occurs.
         let first_from = |name: &str| seen.range((name.to_owned(), String::new())..).next().map(|(topic, _)| &**topic);
         let events = self.services.iter().map(|service| format!("{service}{EVENTS}"));
         let topics = self.topics.iter().cloned().chain(events).filter(|name| first_from(name) != Some(name));
@@ -227,7 +230,6 @@ fn service_of(topic: &str) -> Option<&str> {
     topic.strip_suffix(EVENTS)
 }
 
-/// The action to which a topic belongs.
 fn action_of(topic: &str) -> Option<&str> {
     action_names::rsplit(topic).map(|(action, _)| action)
 }
@@ -253,7 +255,7 @@ fn advice(name: &str) -> String {
     }
     let mut pattern = String::new();
     for (position, character) in name.char_indices() {
-        // The `*` of a shell stands for any text. At the end it does no harm, because a pattern matches parts of names.
+        // Turn a shell's `*` into `.*`. A trailing `*` can stay, because a pattern may match just a part of a name.
         if character == '*' && position + 1 < name.len() && !pattern.ends_with(['.', ']', ')']) {
             pattern.push('.');
         }

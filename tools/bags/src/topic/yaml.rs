@@ -9,16 +9,13 @@ use std::path::Path;
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
-/// The longest file that is read.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
-/// The deepest nesting that is read.
 const MAX_NESTING: usize = 32;
 
 /// The most bytes that anchors and aliases may copy in one text.
 const MAX_COPIED_BYTES: usize = 16 << 20;
 
-/// A value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Node {
     /// An unquoted scalar. Other YAML parsers may read it as a number or as null.
@@ -32,14 +29,12 @@ pub(crate) enum Node {
 
 static NOTHING: Node = Node::Plain(String::new());
 
-/// A parsed text.
 pub(crate) struct Document {
     pub(crate) root: Node,
     /// The keys that a map has twice. Here the last value wins, but some YAML parsers reject such a text.
     pub(crate) repeated_keys: Vec<String>,
 }
 
-/// Reads the text of a YAML file.
 pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
     String::from_utf8(read_bytes(path)?).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
 }
@@ -71,7 +66,10 @@ fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
 pub(crate) fn parse(text: &str) -> Result<Document, String> {
     let mut all = parse_all(text)?;
     let last = all.pop().unwrap_or_else(|| Document { root: NOTHING.clone(), repeated_keys: Vec::new() });
-    all.is_empty().then_some(last).ok_or_else(|| "it has several documents; keep one".into())
+    if !all.is_empty() {
+        return Err("it has several documents; keep one".into());
+    }
+    Ok(last)
 }
 
 /// The documents of a text, without the empty ones.
@@ -128,7 +126,10 @@ impl TreeBuilder<'_> {
 
     fn count_copy(&mut self, node: &Node) -> Result<(), String> {
         self.copied += node.size();
-        (self.copied <= MAX_COPIED_BYTES).then_some(()).ok_or_else(|| "its aliases repeat more than 16 MB".into())
+        if self.copied > MAX_COPIED_BYTES {
+            return Err("its aliases repeat more than 16 MB".into());
+        }
+        Ok(())
     }
 
     /// The values up to the end of a list or map.
