@@ -1,5 +1,5 @@
 //! Plain CDR (XCDR1) for code without a type support: checked reading in both byte orders, and little-endian writing.
-//! For a reader, the bytes and the type model may both be damaged.
+//! Reading trusts neither the bytes nor the type model.
 //!
 //! The work for a message is bounded by its length and the size of the model: each element that is skipped takes at
 //! least one byte, and the nesting of types is limited.
@@ -186,23 +186,23 @@ impl<'a> CdrCursor<'a> {
         self.skip_elements_within(model, element, count, MAX_NESTING)
     }
 
-    fn skip_fields_within(&mut self, model: &TypeModel, fields: &[Field], levels: usize) -> Option<()> {
+    fn skip_fields_within(&mut self, model: &TypeModel, fields: &[Field], depth_left: usize) -> Option<()> {
         for field in fields {
             let count = self.count(field.ty.container)?;
-            self.skip_elements_within(model, &field.ty.element, count, levels)?;
+            self.skip_elements_within(model, &field.ty.element, count, depth_left)?;
         }
         Some(())
     }
 
-    fn skip_elements_within(&mut self, model: &TypeModel, of: &Element, count: usize, levels: usize) -> Option<()> {
+    fn skip_elements_within(&mut self, model: &TypeModel, of: &Element, count: usize, depth_left: usize) -> Option<()> {
         match of {
             Element::Scalar(scalar) => self.take(count, scalar.width()).map(drop),
             Element::String { .. } => (0..count).try_for_each(|_| self.string().map(drop)),
             Element::WString { .. } => (0..count).try_for_each(|_| self.wide_units().map(drop)),
             Element::Message(name) => {
                 let fields = Some(model.fields(name)).filter(|fields| !fields.is_empty())?;
-                let levels = levels.checked_sub(1)?;
-                (0..count).try_for_each(|_| self.skip_fields_within(model, fields, levels))
+                let depth_left = depth_left.checked_sub(1)?;
+                (0..count).try_for_each(|_| self.skip_fields_within(model, fields, depth_left))
             }
         }
     }

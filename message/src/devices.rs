@@ -1,5 +1,8 @@
-//! What processes exchange about buffers on devices, such as images on a GPU. All of it is encoded with
-//! `postcard`, so a later release may only append fields to the three outer structures.
+//! The formats in which processes describe buffers on devices, such as images on a GPU.
+//!
+//! A *back end* is ROS's plugin for one kind of device. It makes a *descriptor* of a buffer, from which another process
+//! can *import* (map) the buffer. A subscription that cannot import gets a *copy* of the bytes instead. Everything is
+//! encoded with `postcard`, so a later release may only append fields, and only to the two notes and the manifest.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -13,11 +16,11 @@ pub type Backends = Vec<(String, String)>;
 pub struct SubscriptionNote {
     /// The back ends that the subscription accepts.
     pub backends: Backends,
-    /// Why the subscription wants copies nevertheless.
+    /// Why the subscription requests copies although it has back ends, if it does.
     pub refusal: Option<String>,
     /// The result of the last import from each publisher.
     pub imports: Vec<(Gid, Result<(), String>)>,
-    /// Why the subscription has last lost a message that had only descriptors.
+    /// The reason for the most recent loss of a message that had descriptors and no copy.
     pub loss: Option<String>,
 }
 

@@ -121,7 +121,7 @@ pub struct FieldType {
     pub container: Container,
 }
 
-/// The type IDs of elements. Those of the scalars follow each other.
+/// The type IDs of elements. Those of the scalars are consecutive.
 const NESTED_ID: u32 = 1;
 const FIRST_SCALAR_ID: u32 = 2;
 const STRING_ID: u32 = 17;

@@ -28,17 +28,22 @@ pub fn prefixes() -> Vec<PathBuf> {
 /// not installed.
 pub fn installed_keys(prefixes: &[PathBuf], type_name: &str) -> Option<KeyFields> {
     let read = |name: &str| {
-        let is_plain =
-            name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '/') && !name.starts_with('/');
-        let file = is_plain.then(|| format!("share/{name}.idl"))?;
+        // The name becomes part of a path, and must not lead out of the prefix.
+        let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '/');
+        if !is_plain || name.starts_with('/') {
+            return None;
+        }
+        let file = format!("share/{name}.idl");
         prefixes.iter().find_map(|prefix| std::fs::read_to_string(prefix.join(&file)).ok())
     };
-    read(type_name).filter(|text| text.contains("@key"))?;
+    if !read(type_name)?.contains("@key") {
+        return None;
+    }
     KeyFields::of(TypeModel::collect(type_name, |name| parse_structs(&read(name)?)?.remove(name))?)
 }
 
 /// Splits a text into words and single symbols. Comments, literals in quotes, preprocessor lines and the lines with
-/// which bags separate files are left out.
+/// which bags separate files are skipped.
 fn tokens(mut text: &str) -> Vec<&str> {
     let is_in_word = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
     let mut tokens = Vec::new();
@@ -181,7 +186,7 @@ impl IdlParser<'_> {
         }
     }
 
-    /// Reads a bound and the `>` after it. Decoding needs no bounds, so one that is not a number counts as none.
+    /// Reads a bound and the `>` after it. Decoding needs no bounds, so a non-numeric one gives `Some(None)`.
     fn bound(&mut self) -> Option<Option<usize>> {
         let bound = self.tokens.last()?.parse().ok();
         self.skip_past(">").map(|()| bound)

@@ -25,7 +25,7 @@ pub struct KeyEncoding {
 
 impl KeyEncoding {
     /// The encoding from which a [`Key`] is computed. Publishers of all releases have to agree on it.
-    const OWN: Self = Self { order: ByteOrder::Big, max_alignment: 8 };
+    const CANONICAL: Self = Self { order: ByteOrder::Big, max_alignment: 8 };
 }
 
 /// Finds the keys in the serialized messages of one type.
@@ -44,16 +44,17 @@ impl KeyFields {
     }
 
     /// The key of a message that begins with its encapsulation header. It does not depend on the byte order. All
-    /// messages that are not valid have one key, which no valid message has.
+    /// malformed messages share one key, which no valid message has.
     pub fn key(&self, message: &[u8]) -> Key {
-        let digest: [u8; 32] = Sha256::digest(self.serialize(message, KeyEncoding::OWN).unwrap_or_default()).into();
+        let digest: [u8; 32] =
+            Sha256::digest(self.serialize(message, KeyEncoding::CANONICAL).unwrap_or_default()).into();
         Key(std::array::from_fn(|index| digest[index]))
     }
 
     /// The key fields of a message in CDR without a header, from which DDS computes its key hash. `None`: the message
     /// is not valid.
     pub fn serialize(&self, message: &[u8], encoding: KeyEncoding) -> Option<Vec<u8>> {
-        let mut copy = KeyCopy { model: &self.0, from: CdrCursor::of_message(message)?, to: Vec::new(), encoding };
+        let mut copy = KeyCopier { model: &self.0, from: CdrCursor::of_message(message)?, to: Vec::new(), encoding };
         let fields = self.0.fields(self.0.name());
         let last = fields.iter().rposition(|field| field.is_key)?;
         copy.fields(&fields[..=last], MAX_NESTING)?;
@@ -66,16 +67,16 @@ impl KeyFields {
     }
 }
 
-/// Returns whether one of these fields of a type belongs to the key, if the type does.
-fn key_test(fields: &[Field]) -> impl Fn(&Field) -> bool {
+/// Returns a predicate that selects the key fields among `fields`: those marked `@key`, or all if none is marked.
+fn key_field_predicate(fields: &[Field]) -> impl Fn(&Field) -> bool {
     let has_keys = fields.iter().any(|field| field.is_key);
     move |field| field.is_key || !has_keys
 }
 
 /// The greatest offset at which the key fields of a type end, if they begin at `offset`. `None`: beyond `limit`.
-fn max_end(model: &TypeModel, name: &str, mut offset: usize, limit: usize, levels: usize) -> Option<usize> {
+fn max_end(model: &TypeModel, name: &str, mut offset: usize, limit: usize, depth_left: usize) -> Option<usize> {
     let fields = Some(model.fields(name)).filter(|fields| !fields.is_empty())?;
-    let is_key = key_test(fields);
+    let is_key = key_field_predicate(fields);
     for field in fields.iter().filter(|field| is_key(field)) {
         let count = match field.ty.container {
             Container::Single => 1,
@@ -85,14 +86,16 @@ fn max_end(model: &TypeModel, name: &str, mut offset: usize, limit: usize, level
                 bound?
             }
         };
+        // Each element takes at least one byte, so `limit + 1` of them are enough to exceed the limit.
         for _ in 0..count.min(limit + 1) {
             offset = match &field.ty.element {
                 Element::Scalar(scalar) => offset.next_multiple_of(scalar.width()) + scalar.width(),
+                // A length of 4 bytes, the characters, and a terminator. Wide characters take 4 bytes each.
                 Element::String { bound } => (offset.next_multiple_of(4) + 5).checked_add((*bound)?)?,
                 Element::WString { bound } => {
                     (offset.next_multiple_of(4) + 8).checked_add((*bound)?.checked_mul(4)?)?
                 }
-                Element::Message(nested) => max_end(model, nested, offset, limit, levels.checked_sub(1)?)?,
+                Element::Message(nested) => max_end(model, nested, offset, limit, depth_left.checked_sub(1)?)?,
             };
             if offset > limit {
                 return None;
@@ -103,16 +106,16 @@ fn max_end(model: &TypeModel, name: &str, mut offset: usize, limit: usize, level
 }
 
 /// Copies the key fields out of a message.
-struct KeyCopy<'a> {
+struct KeyCopier<'a> {
     model: &'a TypeModel,
     from: CdrCursor<'a>,
     to: Vec<u8>,
     encoding: KeyEncoding,
 }
 
-impl KeyCopy<'_> {
-    fn fields(&mut self, fields: &[Field], levels: usize) -> Option<()> {
-        let is_key = key_test(fields);
+impl KeyCopier<'_> {
+    fn fields(&mut self, fields: &[Field], depth_left: usize) -> Option<()> {
+        let is_key = key_field_predicate(fields);
         for field in fields {
             let count = self.from.count(field.ty.container)?;
             if !is_key(field) {
@@ -122,12 +125,12 @@ impl KeyCopy<'_> {
             if matches!(field.ty.container, Container::Sequence { .. }) {
                 self.length(count);
             }
-            self.elements(&field.ty.element, count, levels)?;
+            self.elements(&field.ty.element, count, depth_left)?;
         }
         Some(())
     }
 
-    fn elements(&mut self, element: &Element, count: usize, levels: usize) -> Option<()> {
+    fn elements(&mut self, element: &Element, count: usize, depth_left: usize) -> Option<()> {
         match element {
             Element::Scalar(scalar) => {
                 let bytes = self.from.take(count, scalar.width())?;
@@ -150,7 +153,7 @@ impl KeyCopy<'_> {
             Element::Message(name) => {
                 let fields = Some(self.model.fields(name)).filter(|fields| !fields.is_empty())?;
                 for _ in 0..count {
-                    self.fields(fields, levels.checked_sub(1)?)?;
+                    self.fields(fields, depth_left.checked_sub(1)?)?;
                 }
             }
         }
@@ -194,7 +197,7 @@ mod tests {
         assert_eq!(keys.key(&[0, 1, 0, 0, 2, 0xdd, 7, 0, 2, 2, 2, 2]), key);
         assert_eq!(keys.key(&[0, 0, 0, 0, 1, 0xee, 0, 7, 1, 1, 1, 1]), key);
         assert_ne!(keys.key(&[0, 1, 0, 0, 1, 0xee, 8, 0, 1, 1, 1, 1]), key);
-        assert_eq!(keys.serialize(&[0, 1, 0, 0, 1, 0xee, 7], KeyEncoding::OWN), None);
+        assert_eq!(keys.serialize(&[0, 1, 0, 0, 1, 0xee, 7], KeyEncoding::CANONICAL), None);
     }
 
     #[test]
@@ -203,7 +206,7 @@ mod tests {
         let outer = keys(&format!("{inner} struct B {{ @key octet id; @key a::msg::N nested; double x; }};"));
         let message = [0, 1, 0, 0, 5, 9, 9, 9, 2, 0, 0, 0, b'a', 0, 9, 9, 1, 2, 3, 4, 6, 0];
         assert_eq!(
-            outer.expect("a key").serialize(&message, KeyEncoding::OWN),
+            outer.expect("a key").serialize(&message, KeyEncoding::CANONICAL),
             Some(vec![5, 0, 0, 0, 0, 0, 0, 2, b'a', 0, 0, 6])
         );
         assert_eq!(keys(&format!("{inner} struct B {{ a::msg::K k; }};")), None);

@@ -1,7 +1,7 @@
 //! A type with all types that it uses, and its hash. Constants and default values are left out, as in REP 2011.
 //!
-//! Nodes describe their keyed types to bridges of other releases in the serialized form of a model. So the order of the
-//! members and variants here and in `field` stays as it is.
+//! Nodes send serialized models of their keyed types to bridges, which may be of another release. So do not reorder the
+//! fields and variants of the types here and in `field.rs`.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 

@@ -1,5 +1,5 @@
-//! Two versions of one type: what differs between them, and a text form in which one process shows its version to
-//! another.
+//! Explains a type mismatch: describes how two versions of a type differ, and gets hold of the other side's version,
+//! either from a text form that processes exchange or by guessing it from its hash.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -16,14 +16,14 @@ const MAX_DIFFERENCES: usize = 3;
 const MAX_GUESSES: usize = 256;
 
 /// Describes how two versions of a type differ, for example "only A has the field `float32 variance`". Each version
-/// comes with the name of its user. `None` if the versions are equal.
+/// comes with a name for the side that uses it ("A" in the example). `None` if the versions are equal.
 pub fn describe_differences(versions: [(&str, &TypeModel); 2]) -> Option<String> {
     let [(first_user, first), (second_user, second)] = versions;
     let mut found = Vec::new();
     // A type that only one version uses shows as a difference in the field that uses it.
     for (name, fields) in first.types().filter(|(name, _)| !second.fields(name).is_empty()) {
-        let place = if name == first.name() { String::new() } else { format!(" of {name}") };
-        found.extend(differences([(first_user, fields), (second_user, second.fields(name))], &place));
+        let in_type = if name == first.name() { String::new() } else { format!(" of {name}") };
+        found.extend(differences([(first_user, fields), (second_user, second.fields(name))], &in_type));
     }
     if found.len() > MAX_DIFFERENCES {
         let more = found.split_off(MAX_DIFFERENCES).len();
@@ -32,32 +32,32 @@ pub fn describe_differences(versions: [(&str, &TypeModel); 2]) -> Option<String>
     (!found.is_empty()).then(|| found.join(", "))
 }
 
-/// The differences between two lists of fields. `place` follows the name of a field.
-fn differences(versions: [(&str, &[Field]); 2], place: &str) -> Vec<String> {
+/// The differences between two lists of fields. `in_type` follows each field's name: " of TYPE" if it is nested.
+fn differences(versions: [(&str, &[Field]); 2], in_type: &str) -> Vec<String> {
     let [(first_user, first), (second_user, second)] = versions;
-    let type_in = |fields: &[Field], name: &str| Some(declared(&fields.iter().find(|field| field.name == name)?.ty));
+    let type_in = |fields: &[Field], name: &str| Some(msg_syntax(&fields.iter().find(|field| field.name == name)?.ty));
     let mut found = Vec::new();
     for (user, own, other) in [(first_user, first, second), (second_user, second, first)] {
         for field in own.iter().filter(|field| field.name != PLACEHOLDER && type_in(other, &field.name).is_none()) {
-            found.push(format!("only {user} has the field `{} {}`{place}", declared(&field.ty), field.name));
+            found.push(format!("only {user} has the field `{} {}`{in_type}", msg_syntax(&field.ty), field.name));
         }
     }
     for Field { name, ty, .. } in first {
-        let own = declared(ty);
+        let own = msg_syntax(ty);
         if let Some(other) = type_in(second, name).filter(|other| *other != own) {
-            found.push(format!("the field `{name}`{place} is {own} for {first_user} and {other} for {second_user}"));
+            found.push(format!("the field `{name}`{in_type} is {own} for {first_user} and {other} for {second_user}"));
         }
     }
     if let Some((one, other)) = first.iter().zip(second).find(|(one, other)| one.name != other.name) {
         if found.is_empty() {
-            found.push(format!("the fields `{}` and `{}`{place} are in another order", one.name, other.name));
+            found.push(format!("the fields `{}` and `{}`{in_type} are in another order", one.name, other.name));
         }
     }
     found
 }
 
 /// The type of a field as a `.msg` file declares it.
-fn declared(ty: &FieldType) -> String {
+fn msg_syntax(ty: &FieldType) -> String {
     let limit = |bound: Option<usize>| bound.map(|bound| format!("<={bound}")).unwrap_or_default();
     let element = match &ty.element {
         Element::Scalar(Scalar::Float32) => "float32".to_owned(),
@@ -77,20 +77,21 @@ fn declared(ty: &FieldType) -> String {
 }
 
 impl TypeModel {
-    /// The version of this type that has `hash`, if it only lacks one field, or the last fields, of one of its types.
-    /// Most types change by gaining fields, so the newer version is often enough to explain a mismatch.
+    /// Guesses the version of this type that has `hash`, by removing one field, or all fields from some position on,
+    /// from one of its types. Most types change by gaining fields, so the newer version often explains a mismatch.
     pub fn shorter_version(&self, hash: &TypeHash) -> Option<TypeModel> {
         let mut types: Vec<_> = self.types().collect();
+        // Try the main type first.
         types.sort_by_key(|(name, _)| *name != self.name());
-        let cuts = types.into_iter().flat_map(|(name, fields)| {
+        let removals = types.into_iter().flat_map(|(name, fields)| {
             let starts = (0..fields.len()).rev();
             starts.flat_map(move |start| [(name, start..start + 1), (name, start..fields.len())])
         });
-        cuts.take(MAX_GUESSES).find_map(|(shortened, cut)| {
+        removals.take(MAX_GUESSES).find_map(|(shortened, removed)| {
             let version = TypeModel::collect(self.name(), |name| {
                 let mut fields = self.fields(name).to_vec();
                 if name == shortened {
-                    fields.drain(cut.clone());
+                    fields.drain(removed.clone());
                 }
                 Some(fields)
             });

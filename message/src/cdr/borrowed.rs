@@ -1,20 +1,22 @@
 //! Arrays whose elements are stored outside their message's own memory, for zero-copy.
 //!
-//! Each container (sequence or vector) of a message consists of three words. [`BorrowedArray`] makes these words point
-//! to an array that the container does not own, and later restores the container's own memory. That memory is neither
-//! used nor freed meanwhile.
+//! Each container (a C sequence or `std::vector`) consists of three pointer-sized words: data, size and capacity.
+//! [`BorrowedArray`] makes these words point to an array that the container does not own, and later restores the
+//! container's own memory. That memory is neither used nor freed meanwhile.
+//!
+//! [`ArrayFiller`] is the hook through which the decoder borrows or moves long arrays instead of copying them.
 
 use std::ffi::c_void;
 
 /// What the three words of a container mean.
 #[derive(Clone, Copy, Debug)]
 pub enum ContainerLayout {
-    /// The first element, the number of elements, and the number for which there is memory: a sequence in C.
+    /// A C sequence: a pointer, the number of elements, and the capacity in elements.
     CSequence,
-    /// The first element, the end of the last one, and the end of the memory: a `std::vector`.
+    /// A `std::vector`: pointers to the first element, past the last element, and past the allocation.
     StdVector,
-    /// The container is a `rosidl::Buffer` or may hold one. The function returns where its words are, which have the
-    /// given meaning, or NULL if a device has the elements. It does not throw.
+    /// A `rosidl::Buffer`, or a sequence that may hold one. The function returns the address of the inner container,
+    /// which has the given layout, or NULL if the elements are on a device. It does not throw.
     InBuffer(&'static ContainerLayout, unsafe extern "C" fn(*mut c_void) -> *mut c_void),
 }
 
@@ -29,7 +31,7 @@ impl ContainerLayout {
         !unsafe { self.find(container) }.0.is_null()
     }
 
-    /// Where the words are, and whether they are three addresses.
+    /// The address of the three words, and whether all of them are pointers, as in a `std::vector`.
     ///
     /// # Safety
     /// As for [`is_accessible`](Self::is_accessible).
@@ -51,7 +53,7 @@ pub struct BorrowedArray {
     are_addresses: bool,
     first: *mut u8,
     len: usize,
-    before: [*mut u8; 3],
+    saved_words: [*mut u8; 3],
 }
 
 // SAFETY: the addresses do not depend on the thread, and only unsafe methods access the memory behind them.
@@ -78,21 +80,20 @@ impl BorrowedArray {
         let (words, are_addresses) = unsafe { layout.find(container) };
         let end = if are_addresses { first.wrapping_add(len * width) } else { std::ptr::without_provenance_mut(len) };
         // SAFETY: the caller's promise. A container has at least three words.
-        let before = unsafe {
-            let before = words.read_unaligned();
+        let saved_words = unsafe {
+            let saved_words = words.read_unaligned();
             words.write_unaligned([first, end, end]);
-            before
+            saved_words
         };
-        BorrowedArray { container, words, are_addresses, first, len, before }
+        BorrowedArray { container, words, are_addresses, first, len, saved_words }
     }
 
-    /// Gives the container its own memory back, without elements. Does nothing when the container points to other
-    /// elements by now.
+    /// Gives the container its own memory back, without elements, if it still points to the borrowed array.
     ///
     /// # Safety
     /// The container still exists, and nobody else uses it during the call.
     pub unsafe fn empty(&self) {
-        let [first, _, limit] = self.before;
+        let [first, _, limit] = self.saved_words;
         let empty = [first, if self.are_addresses { first } else { std::ptr::null_mut() }, limit];
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         unsafe {
@@ -108,7 +109,7 @@ impl BorrowedArray {
     /// As for [`empty`](Self::empty). Nobody has changed the container since.
     pub unsafe fn restore(&self) {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-        unsafe { self.words.write_unaligned(self.before) };
+        unsafe { self.words.write_unaligned(self.saved_words) };
     }
 
     /// The address of the container.
@@ -150,7 +151,7 @@ pub(super) trait ArrayFiller {
     unsafe fn fill(&mut self, array: LongArray) -> bool;
 }
 
-/// Every array is copied.
+/// The filler of an ordinary decode, which declines every array.
 pub(super) struct CopyAll;
 
 impl ArrayFiller for CopyAll {

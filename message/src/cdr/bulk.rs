@@ -1,4 +1,4 @@
-//! Copying many bytes between messages and bodies.
+//! Copies long runs of bytes between messages and bodies.
 //!
 //! `copy` works like [`std::ptr::copy_nonoverlapping`]. On x86-64 it avoids a slow case of the instruction that memcpy
 //! uses there.
@@ -9,7 +9,7 @@
 //! body starts on a page, and its data follows after a few lengths, at byte 12. The allocator puts long arrays 16 bytes
 //! after the start of a page.
 //!
-//! So such copies run from the end to the start: then no load follows a store on which it seems to depend. Beyond
+//! This module therefore does such copies backwards: then no load follows a store on which it seems to depend. Beyond
 //! [`MAX_CACHED_BYTES`], memcpy stores directly to memory, past the caches, which does not have this problem.
 
 #[cfg(not(target_arch = "x86_64"))]

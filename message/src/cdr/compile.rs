@@ -1,7 +1,9 @@
 //! Compiles the layout of a message into a `Program`.
 //!
 //! While the compiler emits operations, it tracks what it knows about the position in the body. So it knows where CDR
-//! inserts no padding. Only there may two fields that are neighbours in memory become one copy.
+//! inserts no padding. Only there may fields that are adjacent in memory be merged into one *run*: a plain copy.
+//!
+//! In all methods, `mem` is a field's offset in the structure, and `path` its name for error messages.
 
 use super::access::SequenceAccess;
 use super::error::CompileError;
@@ -11,25 +13,25 @@ use super::program::{Element, FieldId, Op, Program, Run, Sequence};
 /// More nesting than any real type has. It limits the recursion when a program runs.
 const MAX_DEPTH: usize = 64;
 /// An array of structures is unrolled if that takes at most this many operations.
-const UNROLL: usize = 16;
+const MAX_UNROLLED_OPS: usize = 16;
 
-/// What the compiler knows about the position in the body: it is `rest` modulo `modulus` (1, 2, 4 or 8).
+/// What the compiler knows about the position in the body: it is `remainder` modulo `modulus` (1, 2, 4 or 8).
 #[derive(Clone, Copy)]
 struct Position {
     modulus: usize,
-    rest: usize,
+    remainder: usize,
 }
 
 impl Position {
-    const BODY_START: Position = Position { modulus: 8, rest: 0 };
+    const BODY_START: Position = Position { modulus: 8, remainder: 0 };
     const UNKNOWN: Position = Position::multiple_of(1);
 
     const fn multiple_of(modulus: usize) -> Position {
-        Position { modulus, rest: 0 }
+        Position { modulus, remainder: 0 }
     }
 
     fn is_aligned(self, to: usize) -> bool {
-        self.modulus >= to && self.rest % to == 0
+        self.modulus >= to && self.remainder % to == 0
     }
 
     /// Skips the padding before a value that is aligned to `to`.
@@ -37,12 +39,12 @@ impl Position {
         if self.modulus < to {
             *self = Self::multiple_of(to);
         } else {
-            self.rest = self.rest.next_multiple_of(to) % self.modulus;
+            self.remainder = self.remainder.next_multiple_of(to) % self.modulus;
         }
     }
 
     fn advance(&mut self, len: usize) {
-        self.rest = (self.rest + len % self.modulus) % self.modulus;
+        self.remainder = (self.remainder + len % self.modulus) % self.modulus;
     }
 }
 
@@ -50,7 +52,7 @@ impl Position {
 pub(super) fn compile(layout: &Layout, merge: bool, names: &mut Vec<Box<str>>) -> Result<Program, CompileError> {
     let mut compiler =
         Compiler { root: &layout.name, merge, names, ops: Vec::new(), at: Position::BODY_START, depth: 0 };
-    compiler.structure(layout, 0, "")?;
+    compiler.emit_structure(layout, 0, "")?;
     Ok(Program::new(compiler.ops))
 }
 
@@ -65,7 +67,7 @@ struct Compiler<'a> {
 
 impl Compiler<'_> {
     /// Emits all fields of a structure that is at `base`.
-    fn structure(&mut self, layout: &Layout, base: usize, path: &str) -> Result<(), CompileError> {
+    fn emit_structure(&mut self, layout: &Layout, base: usize, path: &str) -> Result<(), CompileError> {
         if layout.fields.is_empty() || layout.size_of == 0 || u32::try_from(layout.size_of).is_err() {
             let (size_of, fields) = (layout.size_of, layout.fields.len());
             return Err(CompileError::Unusable { message: layout.name.clone(), size_of, fields });
@@ -77,7 +79,7 @@ impl Compiler<'_> {
         self.depth += 1;
         for field in &layout.fields {
             let path = if path.is_empty() { field.name.clone() } else { format!("{path}.{}", field.name) };
-            self.check(layout, field, &path)?;
+            self.check_field(layout, field, &path)?;
             self.field(field, base + field.offset, &path)?;
         }
         self.depth -= 1;
@@ -85,7 +87,7 @@ impl Compiler<'_> {
     }
 
     /// Checks that the field is inside its structure, and that it is aligned if it is a primitive.
-    fn check(&self, layout: &Layout, field: &Field, path: &str) -> Result<(), CompileError> {
+    fn check_field(&self, layout: &Layout, field: &Field, path: &str) -> Result<(), CompileError> {
         let element = self.size_of(&field.kind, path)?;
         let (len, align) = match &field.extent {
             Extent::One => (element, element),
@@ -117,23 +119,25 @@ impl Compiler<'_> {
 
     fn field(&mut self, field: &Field, mem: usize, path: &str) -> Result<(), CompileError> {
         match &field.extent {
-            Extent::One => self.one(&field.kind, mem, path),
-            Extent::Array(count) => self.array(&field.kind, *count, mem, path),
+            Extent::One => self.emit_single(&field.kind, mem, path),
+            Extent::Array(count) => self.emit_array(&field.kind, *count, mem, path),
             Extent::Sequence { bound, access, layout } => {
                 let element = self.element(&field.kind, path)?;
                 if matches!(access, SequenceAccess::Buffer(_)) && !matches!(element, Element::Run(Run { len: 1, .. })) {
                     return Err(CompileError::NotBytes { message: self.root.to_owned(), field: path.to_owned() });
                 }
                 let after = Self::after_sequence(&element);
-                let layout = layout.filter(|_| matches!(field.kind, Kind::Primitive { .. }));
+                // Only sequences of numbers can be zero-copy.
+                let layout = if matches!(field.kind, Kind::Primitive { .. }) { *layout } else { None };
                 let sequence = Sequence { access: *access, bound: bound.unwrap_or(usize::MAX), element, layout };
-                let field = self.name(path);
+                let field = self.field_id(path);
                 self.ops.push(Op::Sequence { mem, sequence, field });
                 self.at = after;
                 Ok(())
             }
             Extent::BoolVector { bound, functions } => {
-                let (bound, field) = (bound.unwrap_or(usize::MAX), self.name(path));
+                let bound = bound.unwrap_or(usize::MAX);
+                let field = self.field_id(path);
                 self.ops.push(Op::BoolVector { mem, functions, bound, field });
                 self.at = Position::UNKNOWN;
                 Ok(())
@@ -141,45 +145,45 @@ impl Compiler<'_> {
         }
     }
 
-    fn one(&mut self, kind: &Kind, mem: usize, path: &str) -> Result<(), CompileError> {
+    fn emit_single(&mut self, kind: &Kind, mem: usize, path: &str) -> Result<(), CompileError> {
         match kind {
-            Kind::Primitive { width } => self.run(mem, Run { len: *width, align: *width }, path),
-            Kind::Bool => self.bools(mem, 1, path),
+            Kind::Primitive { width } => self.emit_run(mem, Run { len: *width, align: *width }, path),
+            Kind::Bool => self.emit_bools(mem, 1, path),
             Kind::String(access) => {
-                let field = self.name(path);
+                let field = self.field_id(path);
                 self.ops.push(Op::String { mem, access: *access, field });
                 self.at = Position::UNKNOWN;
             }
             Kind::WString(access) => {
-                let field = self.name(path);
+                let field = self.field_id(path);
                 self.ops.push(Op::WString { mem, access: *access, field });
                 self.at = Position::multiple_of(4);
             }
-            Kind::Message(layout) => return self.structure(layout, mem, path),
+            Kind::Message(layout) => return self.emit_structure(layout, mem, path),
         }
         Ok(())
     }
 
-    fn array(&mut self, kind: &Kind, count: usize, mem: usize, path: &str) -> Result<(), CompileError> {
+    fn emit_array(&mut self, kind: &Kind, count: usize, mem: usize, path: &str) -> Result<(), CompileError> {
         match kind {
             Kind::Primitive { width } => {
-                self.run(mem, Run { len: width * count, align: *width }, path);
+                self.emit_run(mem, Run { len: width * count, align: *width }, path);
                 return Ok(());
             }
             Kind::Bool => {
-                self.bools(mem, count, path);
+                self.emit_bools(mem, count, path);
                 return Ok(());
             }
             _ => {}
         }
         let path = format!("{path}[]");
         let stride = self.size_of(kind, &path)?;
-        let body = self.nested(kind, &path)?;
-        if let Some(run) = body.as_repeated_run(stride).filter(|_| self.merge) {
-            self.run(mem, Run { len: run.len * count, align: run.align }, &path);
-        } else if body.ops.len().saturating_mul(count) <= UNROLL {
+        let body = self.compile_element(kind, &path)?;
+        if let Some(run) = self.merged_run(&body, stride) {
+            self.emit_run(mem, Run { len: run.len * count, align: run.align }, &path);
+        } else if body.ops.len().saturating_mul(count) <= MAX_UNROLLED_OPS {
             for i in 0..count {
-                self.one(kind, mem + i * stride, &path)?;
+                self.emit_single(kind, mem + i * stride, &path)?;
             }
         } else {
             self.ops.push(Op::Repeat { mem, count, stride, body });
@@ -196,19 +200,28 @@ impl Compiler<'_> {
             Kind::Bool => return Ok(Element::Bools),
             _ => {}
         }
-        let body = self.nested(kind, &path)?;
-        match body.as_repeated_run(stride).filter(|_| self.merge) {
+        let body = self.compile_element(kind, &path)?;
+        match self.merged_run(&body, stride) {
             Some(run) => Ok(Element::Run(run)),
             None => Ok(Element::Program { stride, body }),
         }
     }
 
+    /// The run for one element, if a single copy may encode a whole array of such elements.
+    fn merged_run(&self, element: &Program, stride: usize) -> Option<Run> {
+        if self.merge {
+            element.as_repeated_run(stride)
+        } else {
+            None
+        }
+    }
+
     /// Compiles a program for one element, which may start at any position.
-    fn nested(&mut self, kind: &Kind, path: &str) -> Result<Program, CompileError> {
+    fn compile_element(&mut self, kind: &Kind, path: &str) -> Result<Program, CompileError> {
         let (root, merge, depth) = (self.root, self.merge, self.depth);
         let mut inner =
             Compiler { root, merge, names: self.names, ops: Vec::new(), at: Position::UNKNOWN, depth: depth + 1 };
-        inner.one(kind, 0, path)?;
+        inner.emit_single(kind, 0, path)?;
         Ok(Program::new(inner.ops))
     }
 
@@ -220,14 +233,15 @@ impl Compiler<'_> {
         }
     }
 
-    fn run(&mut self, mem: usize, run: Run, path: &str) {
-        let joins = self.merge && self.at.is_aligned(run.align);
+    /// Emits a copy, or extends the previous one if no padding separates the two, in memory or in the body.
+    fn emit_run(&mut self, mem: usize, run: Run, path: &str) {
+        let may_merge = self.merge && self.at.is_aligned(run.align);
         self.at.align(run.align);
         self.at.advance(run.len);
         match self.ops.last_mut() {
-            Some(Op::Run { mem: start, run: last, .. }) if joins && *start + last.len == mem => last.len += run.len,
+            Some(Op::Run { mem: start, run: last, .. }) if may_merge && *start + last.len == mem => last.len += run.len,
             _ => {
-                let field = self.name(path);
+                let field = self.field_id(path);
                 self.ops.push(Op::Run { mem, run, field });
             }
         }
@@ -235,8 +249,8 @@ impl Compiler<'_> {
 
     /// Emits booleans. They are never merged into a plain copy, because a byte from another process may be neither 0
     /// nor 1.
-    fn bools(&mut self, mem: usize, count: usize, path: &str) {
-        let field = self.name(path);
+    fn emit_bools(&mut self, mem: usize, count: usize, path: &str) {
+        let field = self.field_id(path);
         match self.ops.last_mut() {
             Some(Op::Bools { mem: start, count: last, .. }) if *start + *last == mem => *last += count,
             _ => self.ops.push(Op::Bools { mem, count, field }),
@@ -244,7 +258,8 @@ impl Compiler<'_> {
         self.at.advance(count);
     }
 
-    fn name(&mut self, path: &str) -> FieldId {
+    /// Adds a path to the names for error messages, and returns its ID.
+    fn field_id(&mut self, path: &str) -> FieldId {
         if self.names.last().is_none_or(|last| **last != *path) {
             self.names.push(path.into());
         }

@@ -1,5 +1,8 @@
 //! Decodes bodies into messages. Another process may change the body meanwhile, so each byte is copied once, and the
 //! copy is checked. Each count is compared with the number of remaining bytes before memory is allocated for it.
+//!
+//! A plan has two programs (lists of operations): `native` for little endian, which merges adjacent fields into one
+//! copy, and `swapped` for big endian, which merges none. [`walk`] runs either of them.
 
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::borrowed::{ArrayFiller, CopyAll, LongArray};
@@ -32,6 +35,7 @@ impl Plan {
         let decoder = &mut unsafe { Decoder::new(self, body, len) };
         // SAFETY: the caller's promise, and each byte order has the program compiled for it.
         let read = unsafe {
+            // The second byte is 1 for little endian, and 0 for big endian.
             match encapsulation {
                 [0, 1, ..] => walk::<false, _>(&self.native, decoder, msg, &mut CopyAll),
                 [0, 0, ..] => walk::<true, _>(&self.swapped, decoder, msg, &mut CopyAll),
@@ -46,8 +50,8 @@ impl Plan {
         }
     }
 
-    /// The error of the native program, which knows only the first of the fields that it has joined. The other program
-    /// joins none, so a second reading finds the field itself.
+    /// Converts a failure of the native program. For merged fields, that program can name only the first one. So this
+    /// decodes the body again with the unmerged program, without swapping bytes, to find the exact field.
     ///
     /// # Safety
     /// As for [`decode`](Self::decode).
@@ -63,7 +67,7 @@ impl Plan {
         if !matches!(failure.cause, DecodeCause::Truncated { .. } | DecodeCause::Value(_)) {
             return self.decode_error(*failure);
         }
-        // SAFETY: the caller's promise. Both programs are for this type, and only a swap needs a particular one.
+        // SAFETY: the caller's promise. Both programs are for this type, and either works without byte swapping.
         let again = unsafe { walk::<false, _>(&self.swapped, &mut Decoder::new(self, body, len), msg, &mut CopyAll) };
         self.decode_error(*again.err().unwrap_or(failure))
     }
@@ -81,7 +85,6 @@ impl Plan {
     }
 }
 
-/// The error that ended the decoding, and the field at which it happened.
 pub(super) struct Failure {
     field: FieldId,
     cause: DecodeCause,
@@ -169,7 +172,7 @@ impl Decoder {
     }
 }
 
-/// Runs a program. `SWAP` is for the other byte order. `SWAP` needs a program that was compiled without joining fields.
+/// Runs a program. `SWAP` reverses the bytes of each value, and needs a program without merged fields.
 ///
 /// # Safety
 /// `msg` is a valid structure of the program's type. Nobody else uses it during the call.
@@ -382,7 +385,7 @@ unsafe fn sequence<const SWAP: bool, K: ArrayFiller>(
         unsafe { resize_sequence(at, access, 0) };
         return Ok(());
     }
-    let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
+    let allocated = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
     // SAFETY: the caller's promise. After a resize the container has `len` elements at `data`, each as large as
     // `element` says. The products cannot overflow, because `len` elements of `min_size` fit into the body.
     unsafe {
@@ -391,19 +394,20 @@ unsafe fn sequence<const SWAP: bool, K: ArrayFiller>(
                 let all = Run { len: len * each.len, align: each.align };
                 // Check the length before resizing: nothing may fail while the elements are uninitialised.
                 let from = decoder.take(all.align, all.len, field)?;
+                // Offer the array to the filler, and copy it if the filler declines.
                 let layout = layout.filter(|layout| {
                     filler.wants(all.len) && decoder.is_aligned(all.align) && layout.is_accessible(at)
                 });
                 if !layout
                     .is_some_and(|layout| filler.fill(LongArray { container: at, layout, from, len, width: each.len }))
                 {
-                    copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all);
+                    copy_values::<SWAP>(from, allocated(resize_to_overwrite(at, access, len, each.len))?, all);
                 }
                 Ok(())
             }
-            Element::Bools => bools(decoder, len, made(resize_sequence(at, access, len))?, field),
+            Element::Bools => bools(decoder, len, allocated(resize_sequence(at, access, len))?, field),
             Element::Program { stride, body } => {
-                let data = made(resize_sequence(at, access, len))?;
+                let data = allocated(resize_sequence(at, access, len))?;
                 (0..len).try_for_each(|i| walk::<SWAP, K>(body, decoder, data.add(i * stride), filler))
             }
         }

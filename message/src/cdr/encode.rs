@@ -1,4 +1,7 @@
-//! Encodes messages into bodies. The same code measures a body without writing it.
+//! Encodes messages into bodies.
+//!
+//! [`walk`] runs a plan's operations, and asks a [`Sink`] for room for each value. The sinks make the difference
+//! between the methods of [`Plan`]: one only counts bytes, one writes them, one writes as long as they fit, and so on.
 
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
@@ -15,7 +18,7 @@ use super::Plan;
 pub trait Progress {
     /// The array will be at these bytes of the body. Returns whether to report its progress.
     fn begin(&mut self, array: Range<usize>) -> bool;
-    /// So many bytes of the array are written.
+    /// Reports that the first `written` bytes of the array are in the body.
     fn advance(&mut self, written: usize);
 }
 
@@ -108,7 +111,7 @@ impl Plan {
         msg: *const u8,
         first: *const u8,
     ) -> Result<(usize, Option<Range<usize>>), EncodeError> {
-        let mut finder = Finder { counter: Counter(0), first, found: None };
+        let mut finder = ArrayFinder { counter: Counter(0), first, found: None };
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
         unsafe { walk(&self.native, msg, &mut finder) }.map_err(|failure| self.encode_error(*failure))?;
         Ok((finder.counter.0, finder.found))
@@ -142,7 +145,6 @@ impl Plan {
     }
 }
 
-/// The error that ended the encoding, and the field at which it happened.
 struct Failure {
     field: FieldId,
     cause: EncodeCause,
@@ -172,10 +174,10 @@ type Encoded = Result<(), Box<Failure>>;
 trait Sink: Sized {
     /// Whether a buffer on a device is encoded as an empty sequence.
     const SKIPS_DEVICES: bool = false;
-    /// Adds padding up to `align`, counted from the start of the body, and then room for `len` bytes. NULL when they
-    /// are only counted.
+    /// Adds padding up to `align`, counted from the start of the body, and then room for `len` bytes. Returns where to
+    /// write them, or NULL if the sink only counts them.
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause>;
-    /// Reports the source address of the `len` bytes for which `room` was last called.
+    /// Tells the sink the source address of the `len` bytes for which `room` was last called.
     #[inline]
     fn comes_from(&mut self, _from: *const u8, _len: usize) {}
 
@@ -203,13 +205,13 @@ impl Sink for Counter {
 }
 
 /// A sink that counts bytes, and records the position in the body of the array that starts at `first`.
-struct Finder {
+struct ArrayFinder {
     counter: Counter,
     first: *const u8,
     found: Option<Range<usize>>,
 }
 
-impl Sink for Finder {
+impl Sink for ArrayFinder {
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
         self.counter.room(align, len)
     }
@@ -243,6 +245,7 @@ impl Sink for PrefixWriter<'_> {
     }
 }
 
+/// A sink that grows as needed, and omits the buffers on devices.
 struct WithoutDevices(Vec<u8>);
 
 impl Sink for WithoutDevices {
@@ -279,10 +282,10 @@ impl Sink for BodyWriter<'_> {
     }
 }
 
-/// A sink that writes the first long sequence of numbers in blocks.
+/// A sink that writes the first long sequence of numbers in blocks, and reports the progress after each.
 struct ReportingWriter<'a> {
     body: BodyWriter<'a>,
-    /// `None` after that sequence.
+    /// Taken when that sequence is reached.
     progress: Option<&'a mut dyn Progress>,
 }
 
@@ -293,6 +296,7 @@ impl Sink for ReportingWriter<'_> {
 
     unsafe fn numbers(&mut self, from: *const u8, run: Run, field: FieldId) -> Encoded {
         let start = aligned(self.body.at, run.align);
+        // Copy in one piece unless this is the first long array that fits, and `begin` asks for reports.
         let progress = self.progress.take_if(|_| run.len >= MIN_ARRAY_BYTES && start + run.len <= self.body.out.len());
         let Some(progress) = progress.and_then(|progress| progress.begin(start..start + run.len).then_some(progress))
         else {
@@ -377,7 +381,7 @@ unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut
     Ok(())
 }
 
-/// Writes a 32-bit little-endian number.
+/// Writes `value` as a 32-bit little-endian number. `len` is the length to report if it does not fit.
 #[inline(always)]
 fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> Encoded {
     let value = u32::try_from(value).map_err(|_| Failure::new(field, EncodeCause::TooLong { len }))?;
@@ -449,13 +453,13 @@ unsafe fn string<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, s
     if is_c_string {
         return Ok(());
     }
-    match memchr(written) {
+    match find_nul(written) {
         Some(at) => Err(Failure::new(field, EncodeCause::NulInString { at })),
         None => Ok(()),
     }
 }
 
-fn memchr(bytes: &[u8]) -> Option<usize> {
+fn find_nul(bytes: &[u8]) -> Option<usize> {
     // SAFETY: the slice is readable for its length.
     let hit = unsafe { libc::memchr(bytes.as_ptr().cast(), 0, bytes.len()) };
     (!hit.is_null()).then(|| hit as usize - bytes.as_ptr() as usize)
@@ -511,6 +515,7 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
         match element {
             Element::Run(run) => {
                 let all = Run { len: bytes(run.len)?, align: run.align };
+                // Only a sequence of plain numbers has a layout, and only those are read ahead.
                 if layout.is_some() {
                     sink.numbers(data, all, field)
                 } else {

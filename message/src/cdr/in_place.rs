@@ -41,6 +41,7 @@ impl Plan {
         msg: *mut u8,
         min_bytes: usize,
     ) -> Result<Vec<BorrowedArray>, DecodeError> {
+        // Only little-endian arrays can stay in the body.
         if !matches!(encapsulation, [0, 1, ..]) {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
             return unsafe { self.decode(encapsulation, body, len, msg) }.map(|()| Vec::new());

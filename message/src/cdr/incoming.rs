@@ -15,7 +15,7 @@ pub const CDR_LITTLE_ENDIAN: Encapsulation = [0, 1, 0, 0];
 pub struct Incoming<'a> {
     /// The encapsulation header.
     pub encapsulation: Encapsulation,
-    /// The CDR bytes without the encapsulation header, which a sample stores apart.
+    /// The CDR bytes without the encapsulation header, which a sample stores separately.
     pub body: Payload<'a>,
 }
 

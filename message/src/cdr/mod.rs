@@ -1,9 +1,9 @@
 //! Serialization: messages to plain CDR (XCDR1) and back, by a plan that is compiled for each type. This is the only
 //! part of the crate that touches raw memory.
 //!
-//! Start at [`Layout`], the place of each field of a message in memory. [`Plan::compile`] turns it into a flat list of
-//! operations, which [`Plan::encode`] and [`Plan::decode`] run. Neighbouring fields whose bytes in memory equal their
-//! CDR become one copy. Alignment counts from the start of the [body](crate::Incoming::body).
+//! Start at [`Layout`], which has the offset of each field of a message in memory. [`Plan::compile`] turns it into a
+//! flat list of operations, which [`Plan::encode`] and [`Plan::decode`] run. Neighbouring fields whose bytes in memory
+//! equal their CDR become one copy. Alignment counts from the start of the [body](crate::Incoming::body).
 //!
 //! The bound of a string (`string<=22`) is checked neither when encoding nor when decoding. C and C++ messages can
 //! contain longer strings, and the other ROS middlewares send them whole, so a program that works with those must not
@@ -51,6 +51,7 @@ pub struct Plan {
     /// The program for bodies of the other byte order. It merges no fields, so that each operation knows the width of
     /// its values.
     swapped: Program,
+    /// The paths of the fields, for error messages.
     names: Vec<Box<str>>,
     fixed_size: Option<usize>,
     memory_is_cdr: bool,
@@ -66,8 +67,8 @@ impl Plan {
     /// The layout contradicts itself; see [`CompileError`].
     pub fn compile(layout: &Layout) -> Result<Plan, CompileError> {
         let mut names = Vec::new();
-        let native = compile::compile(layout, true, &mut names)?;
-        let swapped = compile::compile(layout, false, &mut names)?;
+        let native = compile::compile(layout, /* merge */ true, &mut names)?;
+        let swapped = compile::compile(layout, /* merge */ false, &mut names)?;
         let fixed_size = native.end_if_fixed(0);
         let memory_is_cdr = native.as_run(layout.size_of).is_some();
         let has_cdr_layout = native.end_in_place(0, 0) == Some(layout.size_of);
@@ -128,8 +129,7 @@ impl Plan {
         self.native.has_buffers
     }
 
-    /// Calls `visit` for each buffer in the order of the fields, with its address and with how many bytes it has on a
-    /// device.
+    /// Calls `visit` for each buffer in the order of the fields, with its address and its number of bytes on a device.
     ///
     /// # Safety
     /// As for [`Plan::size`].

@@ -1,5 +1,6 @@
 //! The compiled form of a message type: a flat list of operations, each at a fixed offset in its structure. The
-//! operations convert between the structure and its body.
+//! operations convert between the structure in memory and its CDR body. `encode.rs` and `decode.rs` run them; this file
+//! only derives properties of a type from them.
 
 use super::access::{BoolVectorFunctions, SequenceAccess, StringAccess};
 use super::borrowed::ContainerLayout;
@@ -65,11 +66,10 @@ pub(super) struct Sequence {
     pub access: SequenceAccess,
     pub bound: usize,
     pub element: Element,
-    /// Set if the elements are numbers that may be in memory that is not the container's.
+    /// Set if the elements are numbers, and the container can be made to point to foreign memory (zero-copy).
     pub layout: Option<ContainerLayout>,
 }
 
-/// The elements of a sequence.
 #[derive(Debug)]
 #[repr(u8)]
 pub(super) enum Element {
@@ -143,8 +143,9 @@ impl Program {
         }
     }
 
-    /// The position in the body after the structure at offset `base`, if it starts at `at` and each field has the same
-    /// offset in the message as in the body. Padding between fields does not matter, because both have it.
+    /// Checks that each field has the same offset in the message as in the body, and returns the position in the body
+    /// after the structure. The structure starts at `base` in the message, and at `at` in the body. Padding between
+    /// fields does not matter, because both have it.
     pub fn end_in_place(&self, base: usize, at: usize) -> Option<usize> {
         self.ops.iter().try_fold(at, |at, op| match op {
             Op::Run { mem, run, .. } => {
@@ -187,6 +188,8 @@ impl Program {
         self.as_run(size_of).filter(|run| run.len % run.align == 0)
     }
 
+    /// Calls `visit` for each buffer, with its address and the number of its bytes that are on a device.
+    ///
     /// # Safety
     /// `msg` is a valid structure of the program's type. No thread writes to it during the call.
     pub unsafe fn for_each_buffer(&self, msg: *const u8, visit: &mut dyn FnMut(*const u8, usize)) {

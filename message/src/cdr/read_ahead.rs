@@ -1,4 +1,7 @@
-//! The reader's half of read-ahead: memory that is filled before a take, and that the take moves into the message.
+//! The reader's half of read-ahead, which overlaps the publisher's and the subscription's copies of a long array.
+//!
+//! While the publisher is still writing the array, the subscription copies it block by block into an [`ArrayBuffer`].
+//! The take copies the rest, and then moves the buffer's memory into the message's container (its sequence or vector).
 
 use std::ops::Range;
 
@@ -11,22 +14,21 @@ use super::error::DecodeError;
 use super::incoming::Incoming;
 use super::Plan;
 
-/// The first array of numbers with at least so many bytes is read ahead. A shorter copy ends before a reader is awake.
+/// The first array of numbers of at least this size is read ahead. A shorter one is written before a reader wakes up.
 pub const MIN_ARRAY_BYTES: usize = 256 << 10;
 
-/// Writer and reader copy so many bytes between two checks.
+/// Writer and reader copy in blocks of this size, and exchange their progress after each.
 pub const BLOCK_BYTES: usize = 64 << 10;
 
-/// How the sequences of one language get and free their memory.
+/// The allocator that the sequences of one language (C or C++) use.
 #[derive(Debug)]
 pub struct Heap {
-    /// Returns so many bytes, aligned for any number, or NULL.
+    /// Allocates the given number of bytes, aligned for any number. Returns NULL on failure.
     pub allocate: unsafe extern "C" fn(usize) -> *mut u8,
     /// Frees memory of the given size.
     pub free: unsafe extern "C" fn(*mut u8, usize),
 }
 
-/// Memory of a [`Heap`].
 #[derive(Debug)]
 struct Memory {
     heap: &'static Heap,
@@ -39,15 +41,15 @@ unsafe impl Send for Memory {}
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        // SAFETY: the memory is of this heap, and nothing else points to it.
+        // SAFETY: the memory comes from this heap, and nothing else points to it.
         unsafe { (self.heap.free)(self.first, self.bytes) };
     }
 }
 
-/// The copy of the beginning of an array. It belongs to one subscription.
+/// One subscription's copy of the part of an array that was read ahead so far.
 #[derive(Debug, Default)]
 pub struct ArrayBuffer {
-    /// Known from the first [decoding](Plan::decode_with).
+    /// `None` until the first [decoding](Plan::decode_with), which provides it.
     heap: Option<&'static Heap>,
     memory: Option<Memory>,
     /// Where the array is in the body.
@@ -100,7 +102,10 @@ impl ArrayBuffer {
     /// `array` is readable for `end` bytes.
     unsafe fn copy_up_to(&mut self, array: *const u8, end: usize) {
         let end = end.min(self.array.len());
-        let Some(memory) = self.memory.as_ref().filter(|_| end > self.copied) else { return };
+        let Some(memory) = &self.memory else { return };
+        if end <= self.copied {
+            return;
+        }
         // SAFETY: the caller's promise, and `begin` has made room for the whole array.
         unsafe { bulk::copy(array.add(self.copied), memory.first.add(self.copied), end - self.copied) };
         self.copied = end;
@@ -144,13 +149,15 @@ impl ArrayFiller for Exchange<'_> {
 
     unsafe fn fill(&mut self, LongArray { container, layout, from, len, width }: LongArray) -> bool {
         self.has_found_array = true;
-        let (buffer, bytes) = (&mut *self.buffer, len * width);
+        let buffer = &mut *self.buffer;
+        let bytes = len * width;
         // SAFETY: the caller's promise.
         let (words, are_addresses) = unsafe { layout.find(container) };
-        // SAFETY: the container has these words.
-        let [old, _, limit] = unsafe { words.read_unaligned() };
-        let old_bytes = if are_addresses { limit.addr() - old.addr() } else { limit.addr() * width };
-        // The user may have wrapped this memory in a `cv::Mat`, or have registered it with a device.
+        // SAFETY: a container consists of three words: its data, size and capacity. The last two are end pointers if
+        // `are_addresses`, and counts otherwise.
+        let [old, _, capacity] = unsafe { words.read_unaligned() };
+        let old_bytes = if are_addresses { capacity.addr() - old.addr() } else { capacity.addr() * width };
+        // Keep memory that suffices: the user may have wrapped it in a `cv::Mat`, or registered it with a device.
         if old_bytes >= bytes {
             return false;
         }
@@ -163,7 +170,7 @@ impl ArrayFiller for Exchange<'_> {
         unsafe { buffer.copy_up_to(from, bytes) };
         let Some(new) = buffer.memory.take().map(std::mem::ManuallyDrop::new) else { return false };
         let end = if are_addresses { new.first.wrapping_add(bytes) } else { std::ptr::without_provenance_mut(len) };
-        // SAFETY: the container has these words. Its new memory is of its own heap, and has `len` elements.
+        // SAFETY: the container has these words. Its new memory comes from its own heap, and has `len` elements.
         unsafe { words.write_unaligned([new.first, end, end]) };
         if !old.is_null() {
             drop(Memory { heap: self.heap, first: old, bytes: old_bytes });
@@ -174,8 +181,8 @@ impl ArrayFiller for Exchange<'_> {
 }
 
 impl Plan {
-    /// Like [`decode`](Self::decode), but the first long array of numbers gets the memory of `buffer`, if that has its
-    /// beginning. An array that has room keeps its own memory.
+    /// Like [`decode`](Self::decode), but the first long array of numbers takes over the memory of `buffer`, if it was
+    /// read ahead there. An array with enough capacity keeps its own memory.
     ///
     /// # Errors
     /// As for [`decode`](Self::decode).

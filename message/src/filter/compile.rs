@@ -39,12 +39,12 @@ struct Compiler<'a, S> {
 }
 
 /// An operand with its type, before it is converted for the comparison with the other side.
-enum Typed<F> {
+enum TypedOperand<F> {
     Field(F, Type),
     Constant(Literal),
 }
 
-impl<F> Typed<F> {
+impl<F> TypedOperand<F> {
     fn value_type(&self) -> Type {
         match self {
             Self::Field(_, found) => *found,
@@ -82,7 +82,7 @@ impl<F> Typed<F> {
 }
 
 /// The left side of a predicate, and the terms with which it is compared.
-type Sides<F> = (Term<F>, Vec<Term<F>>);
+type ConvertedSides<F> = (Term<F>, Vec<Term<F>>);
 
 fn only_character(text: &str) -> Option<u32> {
     let mut characters = text.chars();
@@ -106,7 +106,7 @@ impl<S: Schema> Compiler<'_, S> {
         let negated = predicate.negated;
         if let AstTest::Like(pattern) = &predicate.test {
             let found = left.value_type();
-            let Typed::Field(field, Type::Text) = left else {
+            let TypedOperand::Field(field, Type::Text) = left else {
                 return Err(predicate.location.error(ErrorKind::LikeOf(found)));
             };
             let test = Test::Like(self.pattern(pattern, &predicate.location)?);
@@ -118,7 +118,8 @@ impl<S: Schema> Compiler<'_, S> {
             AstTest::In(members) => members.iter().collect(),
             AstTest::Like(_) => Vec::new(),
         };
-        let (left, mut right) = self.sides(predicate, left, &others)?;
+        let (left, mut right) = self.convert_sides(predicate, left, &others)?;
+        // `right` has one term for each of `others`, so the error cannot occur. Terms are popped last to first.
         let mut next = || right.pop().ok_or_else(|| predicate.location.error(ErrorKind::NoField));
         let test = match &predicate.test {
             AstTest::Compare(comparison, _) => Test::Compare(*comparison, next()?),
@@ -132,12 +133,12 @@ impl<S: Schema> Compiler<'_, S> {
     }
 
     /// Checks that the two sides of a predicate can be compared, and converts both.
-    fn sides(
+    fn convert_sides(
         &self,
         predicate: &Predicate,
-        left: Typed<S::Field>,
+        left: TypedOperand<S::Field>,
         others: &[&Operand],
-    ) -> Result<Sides<S::Field>, FilterError> {
+    ) -> Result<ConvertedSides<S::Field>, FilterError> {
         let left_type = left.value_type();
         let mut right = Vec::with_capacity(others.len());
         let mut right_type = left_type;
@@ -145,8 +146,9 @@ impl<S: Schema> Compiler<'_, S> {
             let location = operand.location().unwrap_or(&predicate.location);
             let other = self.operand(operand)?;
             let other_type = other.value_type();
-            let is_reversed = other.is_field() && matches!(predicate.test, AstTest::Compare(..));
-            if !(left.is_field() || is_reversed) {
+            // A predicate needs a field on the left. Only a plain comparison may have it on the right instead.
+            let is_compared_with_field = other.is_field() && matches!(predicate.test, AstTest::Compare(..));
+            if !(left.is_field() || is_compared_with_field) {
                 let begin = predicate.left.location().unwrap_or(&predicate.location);
                 return Err(begin.error(ErrorKind::NoField));
             }
@@ -163,40 +165,41 @@ impl<S: Schema> Compiler<'_, S> {
     fn pattern(&self, operand: &Operand, operator: &Location) -> Result<Pattern, FilterError> {
         let location = operand.location().unwrap_or(operator);
         match self.operand(operand)? {
-            Typed::Constant(Literal::Text(text)) => Ok(Pattern::new(&text)),
+            TypedOperand::Constant(Literal::Text(text)) => Ok(Pattern::new(&text)),
             _ => Err(location.error(ErrorKind::Pattern)),
         }
     }
 
-    fn operand(&self, operand: &Operand) -> Result<Typed<S::Field>, FilterError> {
+    fn operand(&self, operand: &Operand) -> Result<TypedOperand<S::Field>, FilterError> {
         match operand {
             Operand::Field(path, locations) => self.field(path, locations),
-            Operand::Literal(literal, _) => Ok(Typed::Constant(literal.clone())),
+            Operand::Literal(literal, _) => Ok(TypedOperand::Constant(literal.clone())),
             Operand::Parameter(index, location) => {
                 let given = self.parameters.len();
                 let text =
                     self.parameters.get(*index).ok_or_else(|| location.error(ErrorKind::ParameterMissing { given }))?;
                 let literal =
                     parse_literal(text).ok_or_else(|| location.error(ErrorKind::ParameterValue((*text).into())))?;
-                Ok(Typed::Constant(literal))
+                Ok(TypedOperand::Constant(literal))
             }
         }
     }
 
-    fn field(&self, path: &FieldPath, locations: &[Location]) -> Result<Typed<S::Field>, FilterError> {
+    fn field(&self, path: &FieldPath, locations: &[Location]) -> Result<TypedOperand<S::Field>, FilterError> {
         let resolved = self.schema.resolve(path);
         let (field, found) = resolved.map_err(|unresolved| {
             let location = locations.get(unresolved.segment).unwrap_or(&locations[0]);
             location.error(ErrorKind::Field(unresolved.why))
         })?;
-        Ok(Typed::Field(field, found))
+        Ok(TypedOperand::Field(field, found))
     }
 }
 
 /// Whether a character field is compared with a text.
-fn compares_character_with_text<F>(left: &Typed<F>, right: &Typed<F>) -> bool {
-    let is_pair = |field: &Typed<F>, text: &Typed<F>| {
-        matches!(field, Typed::Field(_, Type::Character(_))) && matches!(text, Typed::Constant(Literal::Text(_)))
+fn compares_character_with_text<F>(left: &TypedOperand<F>, right: &TypedOperand<F>) -> bool {
+    let is_pair = |field: &TypedOperand<F>, text: &TypedOperand<F>| {
+        matches!(field, TypedOperand::Field(_, Type::Character(_)))
+            && matches!(text, TypedOperand::Constant(Literal::Text(_)))
     };
     is_pair(left, right) || is_pair(right, left)
 }

@@ -35,7 +35,7 @@ impl<F> Condition<F> {
             Self::And(parts) => parts.iter().all(|part| part.holds(fields)),
             Self::Not(part) => !part.holds(fields),
             Self::Predicate { left, negated, test } => {
-                // If the message does not have the element, the predicate is false, even with NOT.
+                // If the path indexes past the end of a sequence, the predicate is false, even if it is negated.
                 left.value(fields).and_then(|left| test.evaluate(&left, fields)).is_some_and(|holds| holds != *negated)
             }
         }
@@ -73,6 +73,7 @@ impl<F> Test<F> {
                 _ => None,
             },
             Self::In(members) => {
+                // No early exit: a missing element makes the result `None`, even after a match.
                 let mut found = false;
                 for member in members {
                     found |= left.order(&member.value(fields)?) == Some(Ordering::Equal);

@@ -43,27 +43,28 @@ struct Lexer<'a> {
     column: usize,
 }
 
-type Read = Result<Lexeme, ErrorKind>;
+type LexResult = Result<Lexeme, ErrorKind>;
 
 impl<'a> Lexer<'a> {
     fn next(&mut self) -> Result<Located, FilterError> {
         let blank = self.rest.len() - self.rest.trim_start().len();
-        self.cut(blank);
-        let (column, before) = (self.column, self.rest);
+        self.consume(blank);
+        let column = self.column;
+        let start = self.rest;
         let read = self.read();
         // `read` has removed the token from `rest`, even if it was an error.
-        let taken = &before[..before.len() - self.rest.len()];
+        let taken = &start[..start.len() - self.rest.len()];
         let location = Location { column, token: Token((!taken.is_empty()).then(|| taken.to_owned())) };
         read.map_err(|kind| location.error(kind)).map(|lexeme| Located { lexeme, location })
     }
 
-    fn read(&mut self) -> Read {
+    fn read(&mut self) -> LexResult {
         let Some(first) = self.rest.chars().next() else { return Ok(Lexeme::End) };
         let mut following = self.rest.chars().skip(1);
         let second = following.next().unwrap_or(' ');
         let third = following.next().unwrap_or(' ');
         let starts_number = match first {
-            '+' | '-' => second.is_ascii_digit() || second == '.' && third.is_ascii_digit(),
+            '+' | '-' => second.is_ascii_digit() || (second == '.' && third.is_ascii_digit()),
             '.' => second.is_ascii_digit(),
             _ => first.is_ascii_digit(),
         };
@@ -77,37 +78,37 @@ impl<'a> Lexer<'a> {
     }
 
     /// Takes `bytes` bytes, which must end between two characters.
-    fn cut(&mut self, bytes: usize) -> &'a str {
+    fn consume(&mut self, bytes: usize) -> &'a str {
         let (taken, rest) = self.rest.split_at(bytes);
         self.column += taken.chars().count();
         self.rest = rest;
         taken
     }
 
-    fn cut_while(&mut self, mut belongs: impl FnMut(char) -> bool) -> &'a str {
+    fn consume_while(&mut self, mut belongs: impl FnMut(char) -> bool) -> &'a str {
         let end = self.rest.find(|c| !belongs(c)).unwrap_or(self.rest.len());
-        self.cut(end)
+        self.consume(end)
     }
 
     fn word(&mut self) -> &'a str {
-        self.cut_while(|c| c.is_ascii_alphanumeric() || c == '_')
+        self.consume_while(|c| c.is_ascii_alphanumeric() || c == '_')
     }
 
-    fn symbol(&mut self, first: char) -> Read {
+    fn symbol(&mut self, first: char) -> LexResult {
         match SYMBOLS.iter().find(|symbol| self.rest.starts_with(**symbol)) {
             Some(symbol) => {
-                self.cut(symbol.len());
+                self.consume(symbol.len());
                 Ok(Lexeme::Symbol(symbol))
             }
             None => {
-                self.cut(first.len_utf8());
+                self.consume(first.len_utf8());
                 Err(ErrorKind::Character)
             }
         }
     }
 
-    fn parameter(&mut self) -> Read {
-        self.cut(1);
+    fn parameter(&mut self) -> LexResult {
+        self.consume(1);
         let index = self.word();
         let digits = !index.is_empty() && index.len() <= 2 && index.bytes().all(|b| b.is_ascii_digit());
         match index.parse() {
@@ -118,11 +119,12 @@ impl<'a> Lexer<'a> {
 
     /// Reads a number. Consumes all characters that could belong to one, so that `12abc` is one wrong number and not
     /// two tokens.
-    fn number(&mut self) -> Read {
-        let mut before = ' ';
-        let text = self.cut_while(|c| {
-            let sign = matches!(c, '+' | '-') && matches!(before, ' ' | 'e' | 'E');
-            before = c;
+    fn number(&mut self) -> LexResult {
+        let mut previous = ' ';
+        let text = self.consume_while(|c| {
+            // A sign is allowed at the start (where `previous` is still a space), and in an exponent.
+            let sign = matches!(c, '+' | '-') && matches!(previous, ' ' | 'e' | 'E');
+            previous = c;
             sign || c.is_ascii_alphanumeric() || matches!(c, '.' | '_')
         });
         let (sign, magnitude) = match text.as_bytes()[0] {
@@ -146,19 +148,20 @@ impl<'a> Lexer<'a> {
         text.parse().ok().filter(|f: &f64| f.is_finite()).map(Lexeme::Float).ok_or(ErrorKind::Number)
     }
 
-    fn text(&mut self) -> Read {
-        self.cut(1);
+    /// Reads a quoted string, in which two quotes stand for one. As in DDS, the opening quote may be a backtick.
+    fn text(&mut self) -> LexResult {
+        self.consume(1);
         let mut text = String::new();
         loop {
-            text.push_str(self.cut_while(|c| c != '\''));
+            text.push_str(self.consume_while(|c| c != '\''));
             if self.rest.is_empty() {
                 return Err(ErrorKind::OpenText);
             }
-            self.cut(1);
+            self.consume(1);
             if !self.rest.starts_with('\'') {
                 return Ok(Lexeme::Text(text));
             }
-            text.push_str(self.cut(1));
+            text.push_str(self.consume(1));
         }
     }
 }

@@ -79,7 +79,7 @@ impl Parser {
         while self.take_keyword("OR") {
             parts.push(self.conjunction()?);
         }
-        Ok(one_or(parts, Expression::Or))
+        Ok(single_or_combined(parts, Expression::Or))
     }
 
     fn conjunction(&mut self) -> Parsed<Expression> {
@@ -87,7 +87,7 @@ impl Parser {
         while self.take_keyword("AND") {
             parts.push(self.condition()?);
         }
-        Ok(one_or(parts, Expression::And))
+        Ok(single_or_combined(parts, Expression::And))
     }
 
     fn condition(&mut self) -> Parsed<Expression> {
@@ -217,7 +217,7 @@ impl Parser {
     }
 }
 
-fn one_or(mut parts: Vec<Expression>, many: impl FnOnce(Vec<Expression>) -> Expression) -> Expression {
+fn single_or_combined(mut parts: Vec<Expression>, many: impl FnOnce(Vec<Expression>) -> Expression) -> Expression {
     match parts.len() {
         1 => parts.remove(0),
         _ => many(parts),

@@ -1,12 +1,10 @@
-//! Patterns of LIKE.
+//! The patterns of the LIKE operator, in which `%` or `*` matches any text, and `_` or `?` one character.
 
-/// A compiled pattern.
 #[derive(Debug)]
 pub(super) struct Pattern(Vec<Part>);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Part {
-    /// Matches this byte.
     Byte(u8),
     /// Matches one character.
     One,
@@ -62,12 +60,12 @@ impl Pattern {
 
 /// The end of the UTF-8 character at `at`. A byte that is not UTF-8 counts as a character.
 fn character_end(text: &[u8], at: usize) -> usize {
-    let continues = |byte: &&u8| **byte & 0xc0 == 0x80;
-    let max = match text[at] {
+    let is_continuation = |byte: &&u8| **byte & 0xc0 == 0x80;
+    let max_continuations = match text[at] {
         0xc2..=0xdf => 1,
         0xe0..=0xef => 2,
         0xf0..=0xf4 => 3,
         _ => 0,
     };
-    at + 1 + text[at + 1..].iter().take(max).take_while(continues).count()
+    at + 1 + text[at + 1..].iter().take(max_continuations).take_while(is_continuation).count()
 }

@@ -2,9 +2,9 @@
 //! serialized messages. A bridge on the publisher's computer does that, so that unwanted messages do not cross the
 //! network.
 //!
-//! The description comes from another computer. [`CdrCursor`] bounds the work for a message whatever it contains.
-//! [`Portable`], [`Member`] and [`Element`] are a format that nodes and bridges of all releases exchange, so they stay
-//! as they are. They are converted to a [`TypeModel`] for reading.
+//! The description comes from another computer. [`CdrCursor`] bounds the work for a message, even with a damaged
+//! description. [`Portable`], [`Member`] and [`Element`] are a format that nodes and bridges of all releases exchange,
+//! so they stay as they are. They are converted to a [`TypeModel`] for reading.
 
 use std::cell::Cell;
 
@@ -25,7 +25,7 @@ pub struct Portable {
     pub expression: String,
     /// The values of the expression's parameters.
     pub parameters: Vec<String>,
-    /// The fields of each type of which the message consists. The last type is the message itself.
+    /// The fields of the message type and of all types nested in it. The last type is the message itself.
     pub types: Vec<Vec<Member>>,
 }
 
@@ -158,6 +158,7 @@ impl Portable {
     /// Compiles the filter. `None` if the expression or the type description is invalid.
     pub fn compile(self) -> Option<SerializedFilter> {
         let main = self.types.len().checked_sub(1)?;
+        // The description has no type names, so the model names each type by its index.
         let types = Types(TypeModel::collect(&main.to_string(), |name| {
             let members = self.types.get(name.parse::<usize>().ok()?).filter(|members| !members.is_empty())?;
             members.iter().map(Member::to_field).collect()
@@ -181,6 +182,7 @@ impl SerializedFilter {
 struct Serialized<'a> {
     model: &'a TypeModel,
     start: CdrCursor<'a>,
+    /// Set when a field cannot be read because the message is malformed.
     is_unreadable: Cell<bool>,
 }
 

@@ -142,5 +142,6 @@ fn order_mixed(integer: i128, float: f64) -> Option<Ordering> {
         return None;
     }
     let whole = float.trunc();
-    Some(integer.cmp(&(whole as i128)).then(0.0_f64.partial_cmp(&(float - whole)).unwrap_or(Ordering::Equal)))
+    let by_fraction = 0.0_f64.partial_cmp(&(float - whole)).unwrap_or(Ordering::Equal);
+    Some(integer.cmp(&(whole as i128)).then(by_fraction))
 }
