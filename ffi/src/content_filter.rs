@@ -14,7 +14,7 @@ use crate::typesupport::{Field, MessageType, Scratch};
 
 type Options = sys::rmw_subscription_content_filter_options_t;
 
-/// A filter as the user has written it.
+/// The source text of a filter.
 #[derive(Clone, Debug)]
 pub struct Condition {
     expression: String,
@@ -44,7 +44,7 @@ impl Condition {
         Ok(Some(Condition { expression: expression.to_owned(), parameters }))
     }
 
-    /// Compiles the filter for messages of this type. An error names the place in the expression.
+    /// Compiles the filter for messages of this type. An error names the position in the expression.
     pub fn compile(&self, message: &Arc<MessageType>) -> Result<Arc<dyn SampleFilter>, Failure> {
         let filter = Filter::compile(&self.expression, &self.parameters, &**message)
             .map_err(|e| Failure::error(format!("{e}; the expression is: {}", self.expression)))?;

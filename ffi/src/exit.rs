@@ -1,6 +1,8 @@
-//! What the plugin does at `exit`: it reports the status of the process to its domains, for a black box, and ends the
-//! contexts that were shut down. A shutdown does not distinguish success from failure: many scripts succeed without
-//! one, and rclpy has one after an uncaught exception.
+//! What the plugin does when the process exits: it destroys the contexts that were shut down, and reports the exit
+//! status to the domains. A failure counts as the death of the process's nodes, which can trigger a black box.
+//!
+//! The exit status is needed because a shutdown says nothing about success: many scripts succeed without one, and rclpy
+//! shuts down after an uncaught exception. For the exit handlers, this file tracks the process's contexts and nodes.
 
 use std::ffi::{c_int, c_void};
 use std::panic::catch_unwind;
@@ -19,23 +21,23 @@ use crate::programs::signal_thread::Candidates;
 static MEMBERSHIPS: Mutex<Memberships> =
     Mutex::new(Memberships { contexts: Vec::new(), pid: 0, reports: Vec::new(), signal_threads: None });
 
-/// Held with the lock of [`MEMBERSHIPS`], so that no forked child inherits that lock while it is held.
+/// Held with the lock of [`MEMBERSHIPS`], so that no fork happens meanwhile and leaves it locked in the child.
 static NO_FORK: ForkSafe<()> = ForkSafe::new(());
 
-/// How long an exit waits for [`MEMBERSHIPS`]. A signal handler that exits may have interrupted the holder.
+/// How long an exit waits for [`MEMBERSHIPS`]. A signal handler that exits may have interrupted the lock's holder.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. Its main thread
-/// often does that before rclpy's signal thread can.
+/// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. The shutdown's
+/// thread does not reveal this, because the main thread often gets there before rclpy's signal thread.
 static WAS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 static HAS_STATUS_HANDLER: AtomicBool = AtomicBool::new(false);
 static HAS_LOGGER_HANDLER: AtomicBool = AtomicBool::new(false);
 
-/// A process may join one private domain after the other.
+/// Limits the number of domains to report to, because a process may join any number of them, one after another.
 const MAX_REPORTS: usize = 16;
 
-/// A finalized context stays listed until this many newer ones are, because a signal thread may still be in its
+/// A finalized context stays listed until there are this many newer ones, because a signal thread may still be in its
 /// `rmw_shutdown`.
 const RECENT_CONTEXTS: usize = 16;
 
@@ -44,9 +46,9 @@ struct Memberships {
     contexts: Vec<Arc<ContextData>>,
     /// The process that `reports` belong to.
     pid: u32,
-    /// One for each of the last domains in which the process has created a node.
+    /// The reports to send on failure, newest first: one for each domain in which the process has created a node.
     reports: Vec<FailureReport>,
-    /// `None`: no node was created since the last context.
+    /// The threads that may be a client library's signal thread. `None` until the newest context has a node.
     signal_threads: Option<Candidates>,
 }
 
@@ -55,7 +57,7 @@ extern "C" {
     fn on_exit(handler: extern "C" fn(c_int, *mut c_void), argument: *mut c_void) -> c_int;
 }
 
-/// Adds a new context.
+/// Starts tracking a new context, and installs the exit handler if necessary.
 pub fn watch(context: &Arc<ContextData>) {
     if !HAS_STATUS_HANDLER.swap(true, Ordering::Relaxed) {
         // SAFETY: the plugin is never unloaded, and the handler does not use its argument.
@@ -63,14 +65,15 @@ pub fn watch(context: &Arc<ContextData>) {
     }
     report_failure_of_worker(handle_status);
     WAS_INTERRUPTED.store(false, Ordering::Relaxed);
-    // Dropped after the locks, because the context of a parent process may end with it.
+    // Declared first, to be dropped after the locks: in a forked child, that may destroy a context of the parent.
     let mut finalized = Vec::new();
     let _no_fork = NO_FORK.lock();
     let Memberships { contexts, signal_threads, .. } = &mut *MEMBERSHIPS.lock();
-    let old = contexts.len().saturating_sub(RECENT_CONTEXTS);
+    let old_count = contexts.len().saturating_sub(RECENT_CONTEXTS);
     for (index, earlier) in std::mem::take(contexts).into_iter().enumerate() {
         earlier.shutdown.forget();
-        if index < old && Arc::strong_count(&earlier) == 1 {
+        let is_finalized = Arc::strong_count(&earlier) == 1;
+        if index < old_count && is_finalized {
             finalized.push(earlier);
         } else {
             contexts.push(earlier);
@@ -89,12 +92,14 @@ pub fn contexts() -> Vec<Arc<ContextData>> {
 /// Makes a failure of the process count as the death of this node, even if the node is destroyed before.
 pub fn record_node(context: &Context, name: &str, namespace: &str) {
     if !HAS_LOGGER_HANDLER.swap(true, Ordering::Relaxed) {
-        // ROS creates its logger between the context and the first node, and exit handlers run in reverse order.
+        // ROS creates its logger between the context and the first node. Exit handlers run in reverse order, so one
+        // that is registered now runs before the logger is destroyed.
         // SAFETY: the plugin is never unloaded.
         unsafe { libc::atexit(before_logger_ends) };
     }
     let _no_fork = NO_FORK.lock();
     let Memberships { pid, reports, signal_threads, .. } = &mut *MEMBERSHIPS.lock();
+    // A forked child must not report its parent's nodes.
     if *pid != std::process::id() {
         *pid = std::process::id();
         reports.clear();
@@ -115,8 +120,8 @@ pub fn on_python_shutdown() {
 }
 
 impl Memberships {
-    /// Whether Ctrl-C or SIGTERM has stopped the thread that now exits. Many programs then fail only because their
-    /// context is gone, or report the interruption in their status.
+    /// Whether Ctrl-C or SIGTERM caused this exit, as shown by a shutdown on a signal thread. A nonzero status is then
+    /// not reported: many programs fail only because their context is gone, or signal the interruption that way.
     fn was_asked_to_stop(&self) -> bool {
         let may_handle_signals = |thread| self.signal_threads.as_ref().is_none_or(|known| known.contains(thread));
         let mut threads = self.contexts.iter().filter_map(|context| context.shutdown.other_thread());
@@ -124,21 +129,22 @@ impl Memberships {
     }
 }
 
-// In both handlers, a panic would turn the program's exit into an abort.
+// Both handlers catch panics, which would turn the program's exit into an abort.
 
+/// Gives a signal thread time to finish its shutdown, which uses the logger.
 extern "C" fn before_logger_ends() {
     let _ = catch_unwind(|| {
         signal_handler::begin_exit();
         let Some(memberships) = MEMBERSHIPS.try_lock_for(LOCK_TIMEOUT) else { return };
-        let rest = memberships.contexts.iter().map(|context| context.shutdown.prepare_exit()).max();
+        let delay = memberships.contexts.iter().map(|context| context.shutdown.prepare_exit()).max();
         drop(memberships);
-        std::thread::sleep(rest.unwrap_or_default());
+        std::thread::sleep(delay.unwrap_or_default());
     });
 }
 
 extern "C" fn handle_status(status: c_int, _: *mut c_void) {
     // The parent process sees only the low byte of the status.
-    let _ = catch_unwind(|| leave_domains(status & 0xff == 0));
+    let _ = catch_unwind(|| leave_domains((status & 0xff) == 0));
 }
 
 fn leave_domains(has_succeeded: bool) {
@@ -159,7 +165,7 @@ fn leave_domains(has_succeeded: bool) {
     for data in contexts.iter().filter(|data| data.is_shut_down()) {
         data.end();
     }
-    // A report needs a free slot for each node, so the contexts end first.
+    // Send the reports last: each node in them needs a free registry slot, and destroying the contexts frees slots.
     if has_failed {
         for report in &reports {
             report.send();

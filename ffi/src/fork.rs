@@ -4,8 +4,8 @@
 //! or end while the child still reads it. So the thread that forks copies those pages, and the child maps the copies at
 //! the addresses of the originals. `posix_spawn` and `vfork` run no fork handler, and so copy nothing.
 //!
-//! The child gets the messages that are held from before the call of `fork` until after it. Other threads may take and
-//! release further messages meanwhile. Two messages may share a page: both copies of the page have each held message.
+//! This covers the messages that are held throughout the call of `fork`; other threads may take and release others
+//! meanwhile. If two held messages share a page, the page is copied twice, and each copy contains both messages.
 
 use std::cell::RefCell;
 use std::panic::catch_unwind;
@@ -25,14 +25,15 @@ thread_local! {
 pub fn prepare_for_forks() {
     static INSTALL: Once = Once::new();
     INSTALL.call_once(|| {
-        // This installs the handlers of the fork lock first. So the handlers below run while that lock is free.
+        // This call installs the fork handlers of `ForkSafe` locks. Installing those first makes the handlers below run
+        // while such locks are available.
         fork_generation();
         // SAFETY: the plugin is never unloaded.
         unsafe { libc::pthread_atfork(Some(before_fork), Some(in_parent), Some(in_child)) };
     });
 }
 
-// In the handlers, a panic would abort the program.
+// A panic must not leave a fork handler, because it would abort the program.
 
 extern "C" fn before_fork() {
     let _ = catch_unwind(|| {
@@ -60,12 +61,12 @@ extern "C" fn in_child() {
     for (snapshot, message) in COPIES.try_with(RefCell::take).unwrap_or_default() {
         // SAFETY: a child cannot use the contexts of its parent, so it only uses the messages in those mappings.
         if unsafe { snapshot.replace_original() }.is_err() {
-            // The logger may have a lock of a thread that does not exist here.
+            // Bypass the logger, whose lock may be held by a thread that does not exist in the child.
             let text = "rmw_shoal: a forked child cannot map its copy of a zero-copy message, which may now change\n";
-            // SAFETY: the text has so many bytes.
+            // SAFETY: the pointer and the length are those of `text`.
             unsafe { libc::write(libc::STDERR_FILENO, text.as_ptr().cast(), text.len()) };
         }
-        // The last reference would take locks of the parent's threads.
+        // Dropping the last reference would take locks that the parent's threads may have held at the fork.
         std::mem::forget(message);
     }
 }

@@ -5,7 +5,6 @@ use std::ffi::{c_int, CString};
 
 use crate::sys;
 
-/// Passes the log messages of the other crates to the log of ROS.
 struct RosLogger;
 
 impl ::log::Log for RosLogger {
@@ -29,7 +28,6 @@ pub fn install_logger() {
     }
 }
 
-/// Writes a warning.
 pub fn warn(text: &str) {
     write(sys::RCUTILS_LOG_SEVERITY_WARN as c_int, text);
 }

@@ -1,5 +1,8 @@
 //! Moves messages between the memory of C programs and shared memory, with the [`shoal_message::cdr::Plan`] of their
 //! type.
+//!
+//! There is one wrapper for each kind of message argument. [`Typed`] and [`Serialized`] are sent, and [`Target`] and
+//! [`Bytes`] receive. Each reports the message's size to `heap::on_message`, which tunes glibc's allocator.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -36,7 +39,7 @@ impl<'a> Typed<'a> {
         Ok(Typed { plan, message: message.pointer()?.cast(), call: PhantomData })
     }
 
-    /// See [`Plan::encode_if_it_fits`].
+    /// Returns the size of the body, and writes the body to `out` if it fits into `room` bytes.
     ///
     /// # Safety
     /// `out` is not NULL, and only this call uses its `room` bytes. They need not be initialized.
@@ -49,13 +52,13 @@ impl<'a> Typed<'a> {
         Ok(size)
     }
 
-    /// See [`Plan::for_each_buffer`].
+    /// Calls `visit` for each field that can be on a device, with its address and its number of bytes there.
     pub fn for_each_buffer(&self, visit: &mut dyn FnMut(*const u8, usize)) {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
         unsafe { self.plan.for_each_buffer(self.message, visit) }
     }
 
-    /// See [`Plan::encode_without_devices`].
+    /// The body that the message would have if its buffers on devices were empty.
     pub fn without_devices(&self) -> shoal_rmw::Result<Vec<u8>> {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
         Ok(unsafe { self.plan.encode_without_devices(self.message) }?)
@@ -171,9 +174,9 @@ impl Outgoing for Serialized<'_> {
 pub struct Target<'a> {
     plan: &'a Plan,
     message: *mut u8,
-    /// The zero-copy arrays that the message had before this take. Their memory is released after the call has released
-    /// its locks.
-    before: Cell<Option<Arc<Arrays>>>,
+    /// The zero-copy arrays that the message had before this take. They are kept here so that their memory is released
+    /// only after the take has released its locks.
+    previous_arrays: Cell<Option<Arc<Arrays>>>,
     call: PhantomData<&'a mut c_void>,
 }
 
@@ -181,7 +184,7 @@ impl<'a> Target<'a> {
     /// Wraps a message argument. The C header of each function with such an argument demands a message of the
     /// endpoint's type.
     pub fn new(plan: &'a Plan, message: InOut<'a, c_void>) -> Result<Target<'a>, Failure> {
-        Ok(Target { plan, message: message.pointer()?.cast(), before: Cell::default(), call: PhantomData })
+        Ok(Target { plan, message: message.pointer()?.cast(), previous_arrays: Cell::default(), call: PhantomData })
     }
 
     /// Wraps an entry of a message sequence. Fails for NULL.
@@ -192,10 +195,9 @@ impl<'a> Target<'a> {
         if message.is_null() {
             return Err(Failure::invalid("a message in the sequence is NULL"));
         }
-        Ok(Target { plan, message: message.cast(), before: Cell::default(), call: PhantomData })
+        Ok(Target { plan, message: message.cast(), previous_arrays: Cell::default(), call: PhantomData })
     }
 
-    /// The address of the message.
     pub fn address(&self) -> *const c_void {
         self.message.cast_const().cast()
     }
@@ -211,7 +213,7 @@ impl<'a> Target<'a> {
     #[inline(always)]
     fn clear(&self) {
         // SAFETY: an initialized message, which this call may write (see `new`).
-        self.before.set(unsafe { in_place::take_out(self.message) });
+        self.previous_arrays.set(unsafe { in_place::take_out(self.message) });
     }
 
     /// As [`fill`](Self::fill), but leaves long arrays in the shared memory that `held` keeps alive. Returns whether
@@ -237,7 +239,7 @@ impl<'a> Target<'a> {
         Ok(any)
     }
 
-    /// As [`fill`](Self::fill), but exchanges the memory of the first long array with that of `buffer`.
+    /// As [`fill`](Self::fill), but the first long array may take over the memory of `buffer`, if it was read ahead.
     #[cold]
     pub fn fill_from(
         &self,
@@ -279,7 +281,6 @@ impl<'a> Bytes<'a> {
         Ok(Bytes { array: array.pointer()?, name: array.shared().name(), call: PhantomData })
     }
 
-    /// The address of the array.
     pub fn address(&self) -> *const c_void {
         self.array.cast_const().cast()
     }

@@ -8,12 +8,10 @@ use crate::sys;
 type Validate = unsafe extern "C" fn(*const c_char, *mut c_int, *mut usize) -> sys::rmw_ret_t;
 type Explain = unsafe extern "C" fn(c_int) -> *const c_char;
 
-/// A node name.
 pub fn node_name<'call>(name: In<'call, c_char>) -> Result<&'call str, Failure> {
     check(name, sys::rmw_validate_node_name, sys::rmw_node_name_validation_result_string)
 }
 
-/// A node's namespace.
 pub fn namespace<'call>(name: In<'call, c_char>) -> Result<&'call str, Failure> {
     check(name, sys::rmw_validate_namespace, sys::rmw_namespace_validation_result_string)
 }

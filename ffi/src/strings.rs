@@ -22,7 +22,6 @@ pub fn check_allocator(allocator: sys::rcutils_allocator_t, name: &str) -> Resul
     )))
 }
 
-/// The default allocator of rcutils.
 pub fn default_allocator() -> sys::rcutils_allocator_t {
     // SAFETY: the C function only returns a struct by value.
     unsafe { sys::rcutils_get_default_allocator() }
@@ -42,20 +41,20 @@ pub fn duplicate(text: &str, allocator: &sys::rcutils_allocator_t) -> Result<*mu
 /// `RMW_RET_INVALID_ARGUMENT` unless the array is zero-initialized. Overwriting an array that is not empty would leak
 /// its strings.
 pub fn check_empty(array: InOut<'_, sys::rcutils_string_array_t>) -> Result<(), Failure> {
-    let held = array.shared().get()?;
-    if held.size == 0 && held.data.is_null() {
+    let given = array.shared().get()?;
+    if given.size == 0 && given.data.is_null() {
         return Ok(());
     }
-    Err(not_empty(array.shared().name(), held.size))
+    Err(not_empty(array.shared().name(), given.size))
 }
 
 /// As [`check_empty`], for a list of names and types.
 pub fn check_no_names(array: InOut<'_, sys::rmw_names_and_types_t>) -> Result<(), Failure> {
-    let held = array.shared().get()?;
-    if held.names.size == 0 && held.names.data.is_null() && held.types.is_null() {
+    let given = array.shared().get()?;
+    if given.names.size == 0 && given.names.data.is_null() && given.types.is_null() {
         return Ok(());
     }
-    Err(not_empty(array.shared().name(), held.names.size))
+    Err(not_empty(array.shared().name(), given.names.size))
 }
 
 /// The failure for an output array that is not empty.
@@ -63,7 +62,7 @@ pub fn not_empty(name: &str, size: usize) -> Failure {
     Failure::invalid(format!("{name} is not zero-initialized (size {size}); finalize it before using it again"))
 }
 
-/// A string array under construction. Dropping it frees it, unless [`finish`](Self::finish) gave it away.
+/// A string array under construction. It is freed on drop, unless [`finish`](Self::finish) has returned it.
 struct PartialStrings(sys::rcutils_string_array_t);
 
 impl PartialStrings {

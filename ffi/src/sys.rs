@@ -4,7 +4,6 @@
 // bindgen maps `long double` to `u128`, of which older compilers warn. The plugin calls no function that takes one.
 #![allow(improper_ctypes)]
 
-// The generated declarations of the functions in `bridge.h` name `ShoalSpan` as a return type.
 use shoal_rmw::cdr::Span as ShoalSpan;
 
 include!(concat!(env!("OUT_DIR"), "/ros.rs"));

@@ -3,6 +3,7 @@
 //!
 //! The tracepoint functions are in libtracetools, which librcl links. The plugin does not link that library: it
 //! searches for the functions when the first context is created. If a function is missing, its event is never recorded.
+//! Sends are recorded before they happen.
 
 use std::ffi::{c_void, CString};
 use std::mem::{transmute, transmute_copy};
@@ -14,7 +15,7 @@ use crate::boundary::In;
 use crate::distribution::{client_of, tracepoint, IS_HUMBLE};
 use crate::sys;
 
-/// The libtracetools of Jazzy reads this many bytes of a GID, because GIDs were longer once.
+/// A GID padded to the 24 bytes that it had in older distributions, which Jazzy's libtracetools still reads.
 type LongGid = [u8; 24];
 
 /// The functions of libtracetools that check whether one event is enabled, and record it.
@@ -85,20 +86,18 @@ events! {
     );
 }
 
-fn long(gid: Gid) -> LongGid {
-    let mut long = LongGid::default();
-    long[..gid.0.len()].copy_from_slice(&gid.0);
-    long
+fn padded_gid(gid: Gid) -> LongGid {
+    let mut padded = LongGid::default();
+    padded[..gid.0.len()].copy_from_slice(&gid.0);
+    padded
 }
 
-/// Records that a publisher was created.
 pub fn publisher_init(publisher: *const sys::rmw_publisher_t, gid: Gid) {
-    rmw_publisher_init(publisher, &long(gid));
+    rmw_publisher_init(publisher, &padded_gid(gid));
 }
 
-/// Records that a subscription was created.
 pub fn subscription_init(subscription: *const sys::rmw_subscription_t, gid: Gid) {
-    rmw_subscription_init(subscription, &long(gid));
+    rmw_subscription_init(subscription, &padded_gid(gid));
 }
 
 /// Records that a client was created. Services identify the client by this GID.
@@ -106,7 +105,6 @@ pub fn client_init(client: *const sys::rmw_client_t, gid: Gid) {
     rmw_client_init(client, &gid);
 }
 
-/// Records that a publisher is about to publish a message.
 pub fn publish(publisher: In<sys::rmw_publisher_t>, message: In<c_void>, stamp: Stamp) {
     if IS_HUMBLE {
         rmw_publish_message(message.pointer_or_null());
@@ -121,7 +119,6 @@ pub fn take(subscription: In<sys::rmw_subscription_t>, message: *const c_void, f
     rmw_take(subscription.pointer_or_null(), message, timestamp, found.is_some());
 }
 
-/// Records that a client is about to send a request.
 pub fn send_request(client: In<sys::rmw_client_t>, request: In<c_void>, stamp: Stamp) {
     rmw_send_request(client.pointer_or_null(), request.pointer_or_null(), stamp.sequence as i64);
 }
@@ -132,7 +129,6 @@ pub fn take_request(service: In<sys::rmw_service_t>, request: *const c_void, fou
     rmw_take_request(service.pointer_or_null(), request, &client, number, found.is_some());
 }
 
-/// Records that a service is about to send a response.
 pub fn send_response(
     service: In<sys::rmw_service_t>,
     response: In<c_void>,
@@ -190,8 +186,8 @@ impl Library {
         let name = CString::new(name).ok()?;
         // SAFETY: the name ends with NUL, and the library stays loaded.
         let find = |library| unsafe { libc::dlsym(library, name.as_ptr()) };
-        let places = [libc::RTLD_DEFAULT, self.0];
-        let found = places.into_iter().map(find).find(|found| !found.is_null());
+        let libraries = [libc::RTLD_DEFAULT, self.0];
+        let found = libraries.into_iter().map(find).find(|found| !found.is_null());
         // SAFETY: this only clears the error of a failed search, which other code could mistake for its own.
         unsafe { libc::dlerror() };
         found

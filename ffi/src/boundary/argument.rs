@@ -64,7 +64,7 @@ impl<'call, T> In<'call, T> {
         In { pointer, name, call: PhantomData }
     }
 
-    /// The argument's name in the header.
+    /// The argument's name in the C header.
     pub fn name(&self) -> &'static str {
         self.name
     }
@@ -82,7 +82,7 @@ impl<'call, T> In<'call, T> {
         Ok(self.pointer)
     }
 
-    /// The pointer, where NULL is allowed.
+    /// The pointer, without a check for NULL.
     pub fn pointer_or_null(&self) -> *const T {
         self.pointer
     }

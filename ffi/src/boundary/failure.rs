@@ -7,8 +7,8 @@ use crate::distribution::IS_BEFORE_KILTED;
 use crate::sys;
 use crate::text::from_array;
 
-/// A return code, and the text for the user. It is as small as a pointer, so that results fit into registers. `None`
-/// is a time-out, which must not allocate.
+/// A return code and a message, boxed so that a `Result` fits into registers. `None` is a time-out, which must not
+/// allocate.
 #[derive(Debug)]
 pub struct Failure(Option<Box<Details>>);
 
@@ -71,9 +71,8 @@ impl Failure {
         Failure::new(code, format!("{function} failed: {}", from_array(&text.str_)))
     }
 
-    /// For the two functions where header and conformance suite disagree: the header requires
-    /// `RMW_RET_INVALID_ARGUMENT`, and the suites of Humble and Jazzy `RMW_RET_ERROR`. The plugin returns what the
-    /// suite expects in the distribution that the plugin was built for.
+    /// Turns `RMW_RET_INVALID_ARGUMENT` into `RMW_RET_ERROR` on Humble and Jazzy. For two functions, the conformance
+    /// tests of those distributions expect the latter code, although the C header requires the former.
     pub fn with_conformance_code(mut self) -> Failure {
         if let Some(details) = &mut self.0 {
             if IS_BEFORE_KILTED && details.code == sys::RMW_RET_INVALID_ARGUMENT {

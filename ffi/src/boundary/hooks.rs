@@ -53,9 +53,9 @@ pub(super) fn panic_if_requested(name: &str) {
     }
 }
 
-/// Memory that looks like a handle of another implementation, whatever the type of the handle is. It is larger than any
-/// RMW struct. Its first two words point to the other identifier, because most structs have the identifier first, but a
-/// context and its options have it second. The rest is zero.
+/// Memory that passes for a handle of another RMW implementation, of any handle type. It is larger than any RMW struct.
+/// Most structs have the implementation identifier as their first word, but a context and its options have it second,
+/// so both words point to a foreign identifier. The rest is zero.
 pub(super) fn foreign_object() -> *mut c_void {
     let mut words = vec![std::ptr::null::<c_void>(); 512];
     words[0] = c"rmw_foreign".as_ptr().cast();

@@ -1,7 +1,7 @@
 //! The boundary between C and Rust. Start at the macro `exports!`, which defines every exported function.
 //!
-//! No panic unwinds into C. A function that fails returns an error code, NULL or false, whatever its return type has,
-//! and sets the rcutils error state once: to the name of the function, what was wrong, and what to do about it.
+//! No panic unwinds into C. A function that fails returns an error code, NULL or false, depending on its return type.
+//! It also sets the rcutils error state, once, with the name of the function, what was wrong, and what to do about it.
 
 mod argument;
 mod failure;
@@ -40,7 +40,7 @@ const FAIL_AFTER_SHUTDOWN: [&str; 13] = [
 ///
 /// After its context was shut down, a function succeeds and does nothing, unless it is in `FAIL_AFTER_SHUTDOWN`. The
 /// reason is Ctrl-C, which shuts the context down while callbacks run: rclcpp would throw the error, and the process
-/// would abort. So each body initializes its output arguments before it uses the context.
+/// would abort. As such a call reports success, each body initializes its outputs before it uses the context.
 ///
 /// A call that succeeds takes no lock here and allocates nothing. So a function is async-signal-safe when its body is.
 pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R::Success, Failure>) -> R {
@@ -52,7 +52,7 @@ pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R
     match outcome {
         Ok(Ok(value)) => R::success(value),
         Ok(Err(failure)) => fail(name, failure),
-        Err(panic) => fail(name, of_panic(panic)),
+        Err(panic) => fail(name, failure_from_panic(panic)),
     }
 }
 
@@ -69,7 +69,7 @@ fn fail<R: Returned>(name: &str, failure: Failure) -> R {
 }
 
 #[cold]
-fn of_panic(panic: Box<dyn Any + Send>) -> Failure {
+fn failure_from_panic(panic: Box<dyn Any + Send>) -> Failure {
     if panic.is::<SelfDeadlock>() {
         return Failure::error(
             "a signal handler has interrupted another call that this one would wait for; set a flag in the handler, \

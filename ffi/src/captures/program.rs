@@ -1,5 +1,8 @@
-//! Runs `shoal` as a child process. The child reads commands as lines, and answers in frames: a kind byte, a length
-//! and a body (see `tools/cli/src/frames.rs`).
+//! Runs `shoal` as a child process, sends it commands, and reads its answers.
+//!
+//! A command is a line of text. An answer consists of frames, each with a kind byte, a length and a body: any number of
+//! messages (`m`), and then an outcome (`o`) or an error (`e`). Before it exits, the child sends a last frame with its
+//! warnings (`c`) or with the reason for its failure (`f`). `tools/cli/src/frames.rs` defines the protocol.
 
 use std::ffi::{CStr, OsStr};
 use std::io::{self, BufReader, ErrorKind, Read};
@@ -25,16 +28,14 @@ pub fn until_next_poll(deadline: Option<Instant>) -> Duration {
     deadline.map_or(POLL_PERIOD, |end| end.saturating_duration_since(Instant::now()).min(POLL_PERIOD))
 }
 
-/// A part of an answer.
 pub enum Frame {
     /// A message, which is in [`Program::body`].
     Message,
-    /// The end of the answer.
     End(Result<Outcome>),
 }
 
-/// How the child has ended, unless it reported a failure.
-pub enum Ending {
+/// How the child exited, unless it reported a failure.
+pub enum Exit {
     /// The child has done its work. The text has its warnings, one per line.
     Finished(String),
     /// The child sent no last frame. The text describes its exit status.
@@ -43,7 +44,7 @@ pub enum Ending {
 
 pub struct Program {
     child: Child,
-    /// The process that started the child. A forked copy of that process must not end the child.
+    /// The process that started the child. A forked copy of that process must not stop the child.
     parent: u32,
     /// The child's standard input and output. Unlike a pipe, a socket can be written without SIGPIPE, and can be closed
     /// while a forked process has a copy.
@@ -60,13 +61,13 @@ impl Program {
             ErrorKind::NotFound => "the program shoal is neither installed with the plugin nor in PATH; install \
                                     rmw_shoal, or source its workspace"
                 .into(),
-            _ => format!("cannot start {}: {error}", path().display()),
+            _ => format!("cannot start {}: {error}", shoal_path().display()),
         })
     }
 
     fn spawn(command: &str, arguments: &[&OsStr]) -> io::Result<Program> {
         let (ours, theirs) = UnixStream::pair()?;
-        let mut shoal = Command::new(path());
+        let mut shoal = Command::new(shoal_path());
         // The child gets a process group of its own. Ctrl-C in a terminal reaches a whole process group, and only the
         // caller should decide whether it ends the child.
         shoal.args([command, "--frames=2"]).args(arguments).env_remove("LD_PRELOAD").process_group(0);
@@ -75,7 +76,7 @@ impl Program {
         Ok(Program { child: shoal.spawn()?, parent: std::process::id(), socket, result: None, body: Vec::new() })
     }
 
-    /// Fails in a forked process, which would take the answers of its parent.
+    /// Fails in a forked process, which would consume answers that are meant for its parent.
     pub fn check_process(&self) -> Result<()> {
         if self.parent == std::process::id() {
             Ok(())
@@ -86,16 +87,17 @@ impl Program {
 
     /// Sends a command. The caller has read the answer to the previous command, so the socket has room.
     pub fn send(&mut self, command: &str) -> Result<()> {
-        let (line, socket) = (format!("{command}\n"), self.socket.get_ref().as_raw_fd());
+        let line = format!("{command}\n");
+        let socket = self.socket.get_ref().as_raw_fd();
         // SAFETY: the socket is open, and the line has this length and outlives the call.
         let sent = unsafe { libc::send(socket, line.as_ptr().cast(), line.len(), libc::MSG_NOSIGNAL) };
         if usize::try_from(sent) != Ok(line.len()) {
-            return Err(self.failure());
+            return Err(self.exit_reason());
         }
         Ok(())
     }
 
-    /// Waits until a frame begins or the process ends ([`Outcome::Ready`]), at most until `deadline`.
+    /// Waits until a frame begins or the child exits ([`Outcome::Ready`]), at most until `deadline`.
     pub fn wait(&self, deadline: Option<Instant>) -> Outcome {
         let mut socket = libc::pollfd { fd: self.socket.get_ref().as_raw_fd(), events: libc::POLLIN, revents: 0 };
         while !is_interrupted() {
@@ -112,7 +114,7 @@ impl Program {
     }
 
     /// Reads the next frame, however long that takes.
-    pub fn frame(&mut self) -> Frame {
+    pub fn next_frame(&mut self) -> Frame {
         Frame::End(match (self.read_frame(), &self.body[..]) {
             (Some(b'm'), _) => return Frame::Message,
             (Some(b'o'), b"ready") => Ok(Outcome::Ready),
@@ -120,15 +122,15 @@ impl Program {
             (Some(b'o'), b"end_of_stream") => Ok(Outcome::EndOfStream),
             (Some(b'o'), b"broken") => Ok(Outcome::Broken),
             (Some(b'e'), text) => Err(String::from_utf8_lossy(text).into_owned()),
-            _ => Err(self.failure()),
+            _ => Err(self.exit_reason()),
         })
     }
 
     /// Reads an answer that has no messages.
     pub fn answer(&mut self) -> Result<Outcome> {
-        match self.frame() {
+        match self.next_frame() {
             Frame::End(answer) => answer,
-            Frame::Message => Err(self.failure()),
+            Frame::Message => Err(self.exit_reason()),
         }
     }
 
@@ -139,7 +141,10 @@ impl Program {
         let [kind, length @ ..] = head;
         let length = u64::from_le_bytes(length);
         self.body.clear();
-        (&mut self.socket).take(length).read_to_end(&mut self.body).ok().filter(|read| *read as u64 == length)?;
+        let read = (&mut self.socket).take(length).read_to_end(&mut self.body).ok()?;
+        if read as u64 != length {
+            return None;
+        }
         if let b'c' | b'f' = kind {
             let text = String::from_utf8_lossy(&self.body).into_owned();
             self.result = Some(if kind == b'c' { Ok(text) } else { Err(text) });
@@ -148,16 +153,16 @@ impl Program {
     }
 
     /// Why the child no longer answers.
-    fn failure(&mut self) -> String {
+    fn exit_reason(&mut self) -> String {
         match self.end() {
-            Ok(Ending::Finished(_)) => "the program shoal has ended, and takes no more commands".into(),
-            Ok(Ending::Killed(reason)) | Err(reason) => reason,
+            Ok(Exit::Finished(_)) => "the program shoal has ended, and takes no more commands".into(),
+            Ok(Exit::Killed(reason)) | Err(reason) => reason,
         }
     }
 
-    /// Closes the child's input, reads its remaining frames, and waits for its end. An error is the failure that the
-    /// child has reported, or that this is a forked process.
-    pub fn end(&mut self) -> Result<Ending> {
+    /// Closes the child's input, reads its remaining frames, and waits for it to exit. Fails if the child reported a
+    /// failure, or if the caller is a forked process.
+    pub fn end(&mut self) -> Result<Exit> {
         self.check_process()?;
         let _ = self.socket.get_ref().shutdown(Shutdown::Write);
         while self.result.is_none() && self.read_frame().is_some() {}
@@ -165,9 +170,9 @@ impl Program {
         let Some(result) = self.result.clone() else {
             // A program that ignores SIGCHLD gets no status.
             let status = status.map_or("early".into(), |status| format!("with {status}"));
-            return Ok(Ending::Killed(format!("the program shoal has ended {status}")));
+            return Ok(Exit::Killed(format!("the program shoal has ended {status}")));
         };
-        result.map(Ending::Finished)
+        result.map(Exit::Finished)
     }
 }
 
@@ -182,12 +187,12 @@ impl Drop for Program {
 }
 
 /// The `shoal` that was installed with this plugin, or else the one in PATH.
-fn path() -> PathBuf {
-    let installed = plugin().map(|plugin| plugin.with_file_name("../bin/shoal"));
+fn shoal_path() -> PathBuf {
+    let installed = plugin_path().map(|plugin| plugin.with_file_name("../bin/shoal"));
     installed.filter(|path| path.is_file()).unwrap_or_else(|| "shoal".into())
 }
 
-fn plugin() -> Option<&'static Path> {
+fn plugin_path() -> Option<&'static Path> {
     static HERE: u8 = 0;
     // SAFETY: zeros are a valid `Dl_info`, which dladdr fills. The name ends with NUL and lives as long as the plugin,
     // which is never unloaded.

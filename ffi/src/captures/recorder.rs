@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use shoal_rmw::Outcome;
 
-use super::program::{Ending, Program, Result};
+use super::program::{Exit, Program, Result};
 
 /// The flush command, with the longest timeout that `shoal` accepts: a year. This process enforces the caller's own
 /// timeout.
@@ -18,12 +18,12 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Returns once the recorder has joined the publishers that are there.
+    /// Returns once the recorder has subscribed to the publishers that exist now.
     pub fn start(folder: &OsStr, arguments: &[&OsStr]) -> Result<Recorder> {
         let output = [OsStr::new("--output"), folder].join(OsStr::new("="));
-        let own = [OsStr::new("--commands"), OsStr::new("--quiet"), &output];
+        let fixed = [OsStr::new("--commands"), OsStr::new("--quiet"), &output];
         let mut recorder =
-            Recorder { program: Program::start("record", &[&own, arguments].concat())?, is_flushing: false };
+            Recorder { program: Program::start("record", &[&fixed, arguments].concat())?, is_flushing: false };
         recorder.run_command("join")?;
         Ok(recorder)
     }
@@ -31,7 +31,8 @@ impl Recorder {
     /// Returns once the recorder has carried out the command.
     pub fn run_command(&mut self, command: &str) -> Result<()> {
         self.program.check_process()?;
-        if std::mem::take(&mut self.is_flushing) {
+        if self.is_flushing {
+            self.is_flushing = false;
             // Discard the answer to the unfinished flush. If that was a disk error, the next flush reports it again.
             let _ = self.program.answer();
         }
@@ -39,7 +40,7 @@ impl Recorder {
         self.program.answer().map(drop)
     }
 
-    /// Waits until the disk has everything that was sent, at most until `deadline`.
+    /// Waits until all messages published so far are on disk, at most until `deadline`.
     pub fn flush(&mut self, deadline: Option<Instant>) -> Result<Outcome> {
         self.program.check_process()?;
         // Finish an earlier flush, and then send a new one. The answer to an earlier flush does not cover the messages
@@ -68,12 +69,12 @@ impl Recorder {
     /// Closes the bag, and logs the recorder's warnings about lost messages and missing topics.
     pub fn close(mut self) -> Result<()> {
         match self.program.end()? {
-            Ending::Finished(warnings) => {
+            Exit::Finished(warnings) => {
                 for warning in warnings.lines() {
                     crate::log::warn(warning);
                 }
             }
-            Ending::Killed(how) => return Err(format!("{how}, without closing the bag; run `shoal repair`")),
+            Exit::Killed(how) => return Err(format!("{how}, without closing the bag; run `shoal repair`")),
         }
         Ok(())
     }

@@ -8,7 +8,6 @@ use shoal_rmw::{is_interrupted, Outcome};
 
 use super::program::{until_next_poll, Frame, Program, Result};
 
-/// A message in the reader's buffer.
 pub struct Message<'a> {
     pub topic: &'a CStr,
     pub type_name: &'a CStr,
@@ -37,8 +36,8 @@ impl TailReader {
     /// [`message`](Self::message).
     pub fn advance(&mut self, deadline: Option<Instant>) -> Result<Outcome> {
         self.program.check_process()?;
-        // An answer that began before this call may lack messages that were flushed since. So only an answer that was
-        // requested during this call may end it with a timeout.
+        // An answer that began before this call may lack messages that were flushed since. This call therefore reports
+        // a timeout only after an answer that it has requested itself.
         let mut is_fresh = false;
         while !is_interrupted() {
             if let Some(end) = &self.end {
@@ -52,7 +51,7 @@ impl TailReader {
             if self.program.wait(None) == Outcome::Interrupted {
                 break;
             }
-            let Frame::End(answer) = self.program.frame() else { return Ok(Outcome::Ready) };
+            let Frame::End(answer) = self.program.next_frame() else { return Ok(Outcome::Ready) };
             self.is_request_pending = false;
             match (answer, until_next_poll(deadline)) {
                 (Ok(Outcome::TimedOut), _) if !is_fresh => {}
@@ -69,14 +68,14 @@ impl TailReader {
         let (log_time, rest) = self.program.body.split_first_chunk()?;
         let (publish_time, rest) = rest.split_first_chunk()?;
         let (sequence, rest) = rest.split_first_chunk()?;
-        let (topic, rest) = text(rest)?;
-        let (type_name, data) = text(rest)?;
+        let (topic, rest) = split_c_string(rest)?;
+        let (type_name, data) = split_c_string(rest)?;
         let [log_time, publish_time] = [*log_time, *publish_time].map(u64::from_le_bytes);
         Some(Message { topic, type_name, log_time, publish_time, sequence: u32::from_le_bytes(*sequence), data })
     }
 }
 
-fn text(bytes: &[u8]) -> Option<(&CStr, &[u8])> {
+fn split_c_string(bytes: &[u8]) -> Option<(&CStr, &[u8])> {
     let text = CStr::from_bytes_until_nul(bytes).ok()?;
     Some((text, &bytes[text.count_bytes() + 1..]))
 }

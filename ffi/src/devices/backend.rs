@@ -1,4 +1,8 @@
-//! The buffer back ends of this process: safe wrappers of the functions in `backends.h`.
+//! Safe wrappers of the buffer back ends, whose C functions `backends.h` declares.
+//!
+//! A back end is ROS's plugin for one kind of device memory, such as that of a GPU. On the publisher's side, it makes a
+//! *descriptor* of a buffer: a small message from which the same back end in another process can *import* (map) the
+//! buffer. The import is then *installed*: moved into its field of the received message.
 
 use std::ffi::{c_char, c_void, CStr, CString};
 use std::marker::PhantomData;
@@ -11,6 +15,7 @@ use shoal_rmw::{Gid, Incoming, CDR_LITTLE_ENDIAN};
 
 use crate::distribution::{buffer_backends, stored_gid};
 use crate::message::Typed;
+use crate::text::from_pointer;
 use crate::typesupport::{test_device, MessageType, Scratch};
 use crate::{log, sys};
 
@@ -41,7 +46,7 @@ impl Endpoint {
         Endpoint { gid, is_publisher: !self.is_publisher, type_name: self.type_name.clone() }
     }
 
-    /// The result points into `self`.
+    /// This endpoint as a C struct, which points into `self`.
     fn info(&self) -> sys::rmw_topic_endpoint_info_t {
         sys::rmw_topic_endpoint_info_t {
             node_name: c"".as_ptr(),
@@ -58,13 +63,14 @@ impl Endpoint {
 /// A buffer on a device, in a message that is being published.
 pub struct DeviceField<'a> {
     field: sys::shoal_buffer_field_t,
+    /// The index of this buffer among all buffers of the message.
     position: usize,
     pub size: usize,
     message: PhantomData<Typed<'a>>,
 }
 
 impl<'a> DeviceField<'a> {
-    /// All such buffers of a message. Allocates nothing if there is none.
+    /// The buffers of a message that have bytes on a device. Allocates nothing if there is none.
     pub fn all_in(message: &Typed<'a>, message_type: &MessageType) -> Vec<Self> {
         let mut found = Vec::new();
         let mut position = 0;
@@ -97,20 +103,20 @@ unsafe impl Send for Backend {}
 unsafe impl Sync for Backend {}
 
 impl Backend {
-    /// Announces a new endpoint to the installed back ends whose names are `wanted`, and returns those that work.
+    /// Announces a new endpoint to each available back end whose name is `wanted`. Returns those that accept it.
     pub fn for_endpoint(own: &Endpoint, wanted: impl Fn(&str) -> bool) -> Vec<&'static Backend> {
-        static INSTALLED: OnceLock<Vec<Backend>> = OnceLock::new();
-        let works = |backend: &&Backend| {
+        static AVAILABLE: OnceLock<Vec<Backend>> = OnceLock::new();
+        let accepts_endpoint = |backend: &&Backend| {
             let on_created = backend.functions.created.expect(NO_NULL_FUNCTIONS);
             // SAFETY: the back end's own object, and arguments that outlive the call.
-            let created = checked(|why| unsafe { on_created(backend.object, &own.info(), why) });
+            let created = try_call(|why| unsafe { on_created(backend.object, &own.info(), why) });
             created.inspect_err(|reason| warn_of_unused(&backend.name, reason)).is_ok()
         };
-        INSTALLED.get_or_init(load).iter().filter(|backend| wanted(&backend.name)).filter(works).collect()
+        AVAILABLE.get_or_init(load).iter().filter(|backend| wanted(&backend.name)).filter(accepts_endpoint).collect()
     }
 
     /// The names and metadata of these back ends, for peers.
-    pub fn announce(backends: &[&Backend]) -> Backends {
+    pub fn advertisement(backends: &[&Backend]) -> Backends {
         backends.iter().map(|backend| (backend.name.clone(), backend.metadata.clone())).collect()
     }
 
@@ -122,33 +128,33 @@ impl Backend {
         unsafe { self.functions.discovered.expect(NO_NULL_FUNCTIONS)(self.object, &peer.info(), list.as_ptr()) }
     }
 
-    /// The one among `backends` that owns the buffer.
-    pub fn of(backends: &[&'static Backend], buffer: &DeviceField<'_>) -> Option<&'static Backend> {
+    /// The back end that owns the buffer, if it is among `backends`.
+    pub fn owner_of(backends: &[&'static Backend], buffer: &DeviceField<'_>) -> Option<&'static Backend> {
         // SAFETY: the back end's own object, and a field of a message that outlives `buffer`.
         backends
             .iter()
             .copied()
-            .find(|it| unsafe { it.functions.owns.expect(NO_NULL_FUNCTIONS)(it.object, buffer.field) })
+            .find(|backend| unsafe { backend.functions.owns.expect(NO_NULL_FUNCTIONS)(backend.object, buffer.field) })
     }
 
-    /// Makes the descriptor of a buffer [of](Self::of) this back end.
+    /// Makes the descriptor with which `peer` can import a buffer that this back end owns.
     pub fn describe(&self, buffer: &DeviceField<'_>, peer: &Endpoint) -> Result<Descriptor, String> {
         struct Output<'a> {
             plan: &'a Plan,
             body: Option<Vec<u8>>,
         }
         unsafe extern "C" fn serialize(output: *mut c_void, descriptor: *const c_void) {
-            let mut room = [0; MAX_DESCRIPTOR_BYTES];
+            let mut bytes = [0; MAX_DESCRIPTOR_BYTES];
             // SAFETY: `output` is the value below. The back end passes a message of its descriptor type.
             unsafe {
                 let output = &mut *output.cast::<Output<'_>>();
-                output.body = output.plan.encode(descriptor.cast(), &mut room).ok().map(|len| room[..len].to_vec());
+                output.body = output.plan.encode(descriptor.cast(), &mut bytes).ok().map(|len| bytes[..len].to_vec());
             }
         }
         let mut output = Output { plan: &self.descriptor_type.plan, body: None };
         let (describe, user) = (self.functions.describe.expect(NO_NULL_FUNCTIONS), (&raw mut output).cast());
         // SAFETY: the back end's own object, and arguments that outlive the call.
-        checked(|why| unsafe { describe(self.object, buffer.field, &peer.info(), Some(serialize), user, why) })
+        try_call(|why| unsafe { describe(self.object, buffer.field, &peer.info(), Some(serialize), user, why) })
             .map_err(|reason| format!("the back end {} has made no descriptor: {reason}", self.name))?;
         let too_long = || format!("a descriptor of {} does not fit into {MAX_DESCRIPTOR_BYTES} bytes", self.name);
         let body = output.body.ok_or_else(too_long)?;
@@ -162,7 +168,7 @@ impl Backend {
         let open = self.functions.open.expect(NO_NULL_FUNCTIONS);
         let mut buffer = std::ptr::null_mut();
         let mut size = 0;
-        checked(|why| {
+        try_call(|why| {
             // SAFETY: the back end's own object, a message of its descriptor type, and arguments that outlive the call.
             buffer = unsafe { open(self.object, message.as_mut_ptr().cast(), &publisher.info(), &mut size, why) };
             !buffer.is_null()
@@ -183,7 +189,7 @@ fn load() -> Vec<Backend> {
     let wrap = |found: &sys::shoal_backend_t| {
         // SAFETY: the strings and the type support of a back end stay valid.
         let (name, metadata, compiled) =
-            unsafe { (from_c(found.name), from_c(found.metadata), MessageType::of(found.descriptor_type)) };
+            unsafe { (from_pointer(found.name), from_pointer(found.metadata), MessageType::of(found.descriptor_type)) };
         let descriptor_type = compiled.inspect_err(|error| warn_of_unused(&name, &error.to_string())).ok()?;
         Some(Backend { name, metadata, descriptor_type, functions, object: found.self_ })
     };
@@ -230,13 +236,13 @@ impl Drop for Imported {
     }
 }
 
-/// A CDR body that a plugin has written.
+/// Wraps a CDR body that rmw_shoal has written, which is always little endian.
 pub fn incoming(body: &[u8]) -> Incoming<'_> {
     Incoming { encapsulation: CDR_LITTLE_ENDIAN, body: body.into() }
 }
 
-/// Calls a function that writes a reason when it returns false.
-fn checked(call: impl FnOnce(*mut c_char) -> bool) -> Result<(), String> {
+/// Calls a C function with a buffer for an error text, and returns that text if the function returns false.
+fn try_call(call: impl FnOnce(*mut c_char) -> bool) -> Result<(), String> {
     let mut why = [0_u8; MAX_REASON_BYTES];
     if call(why.as_mut_ptr().cast()) {
         return Ok(());
@@ -246,11 +252,4 @@ fn checked(call: impl FnOnce(*mut c_char) -> bool) -> Result<(), String> {
 
 fn to_c(text: &str) -> CString {
     CString::new(text).unwrap_or_default()
-}
-
-/// # Safety
-/// `text` ends with a NUL.
-unsafe fn from_c(text: *const c_char) -> String {
-    // SAFETY: the caller guarantees a string.
-    unsafe { CStr::from_ptr(text) }.to_string_lossy().into_owned()
 }

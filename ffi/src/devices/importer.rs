@@ -1,6 +1,9 @@
-//! Imports buffers in a separate thread. A back end may ask the publisher's process for a file descriptor, and wait for
-//! ever if that process is stopped. The user's thread gives up instead, and leaves the other thread behind.
-//! Only a publisher imports its own buffers directly, if nothing can block that import.
+//! Imports device buffers (maps them from their descriptors) on a worker thread, with a time limit.
+//!
+//! A back end, ROS's plugin for one kind of device, may ask the publisher's process for a file descriptor, and blocks
+//! forever if that process is stopped. The user's thread then abandons the worker and returns an error. Further imports
+//! from that publisher fail at once until the abandoned worker has exited. A publisher that imports its own buffers
+//! does so without a worker, if nothing can block the import.
 
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
@@ -17,35 +20,35 @@ use super::backend::{Backend, Endpoint, Imported};
 /// How often a waiting thread checks whether the publisher is stopped.
 const CHECK_PERIOD: Duration = Duration::from_millis(20);
 
-/// After this many periods, an import is given up although the publisher seems to run.
+/// After this many check periods, an import is abandoned even if the publisher is not stopped.
 const MAX_PERIODS: u32 = 50;
 
 const NO_ANSWER: &str = "the back end does not answer, as happens while a publisher is stopped";
 
-/// The threads share this lock while they import. A back end may have one lock for all imports, so a user's thread
-/// imports only while it has this lock for itself.
+/// Workers read-lock this while they import. A back end may serialize all imports with a lock of its own, which a
+/// blocked worker could hold. A user's thread therefore imports directly only while it has the write lock.
 static IMPORTING: RwLock<()> = RwLock::new(());
 
 type Request = (Endpoint, Vec<Descriptor>);
 type Response = Result<Vec<Imported>, String>;
 
-/// The imports of one endpoint.
 pub struct Importer {
     pub backends: Vec<&'static Backend>,
     worker: Option<Worker>,
-    /// The threads that were left behind, at most one for each publisher.
-    overdue: Vec<(Gid, Weak<()>)>,
+    /// The liveness tokens of the abandoned workers, at most one for each publisher.
+    abandoned: Vec<(Gid, Weak<()>)>,
 }
 
 impl Importer {
     pub fn new(backends: Vec<&'static Backend>) -> Importer {
-        Importer { backends, worker: None, overdue: Vec::new() }
+        Importer { backends, worker: None, abandoned: Vec::new() }
     }
 
     /// Works like [`import`](Self::import), for buffers of this process. It avoids the wait for another thread: on a
     /// busy computer, a thread that has just filled a large buffer would get its core back only after milliseconds.
     pub fn import_own(&mut self, publisher: Endpoint, process: Process, descriptors: Vec<Descriptor>) -> Response {
-        // A back end that connects to its own process waits for ever if there is no file descriptor for the other end.
+        // Check that two file descriptors are free. A back end that connects to its own process blocks forever if no
+        // descriptor is left for the accepting end.
         if UnixDatagram::pair().is_ok() {
             if let Ok(_alone) = IMPORTING.try_write() {
                 return import_all(&self.backends, &publisher, &descriptors);
@@ -55,14 +58,17 @@ impl Importer {
         self.import(publisher, process, descriptors)
     }
 
-    /// Imports all buffers of a message, or none. Fails at once while an import from this publisher is overdue.
+    /// Imports all buffers of a message, or none. Fails at once while a worker is still blocked on this publisher.
     pub fn import(&mut self, publisher: Endpoint, process: Process, descriptors: Vec<Descriptor>) -> Response {
         let gid = publisher.gid;
-        if self.overdue.iter().any(|(known, _)| *known == gid) {
+        if self.abandoned.iter().any(|(known, _)| *known == gid) {
             return Err(NO_ANSWER.into());
         }
-        let worker = self.worker.take().map_or_else(|| Worker::start(self.backends.clone()), Ok)?;
-        // If the thread has ended, the receiving end fails too.
+        let worker = match self.worker.take() {
+            Some(worker) => worker,
+            None => Worker::start(self.backends.clone())?,
+        };
+        // The send fails only if the worker has exited, which `recv_timeout` reports below.
         let _ = worker.requests.send((publisher, descriptors));
         for _ in 0..MAX_PERIODS {
             match worker.responses.recv_timeout(CHECK_PERIOD) {
@@ -74,23 +80,23 @@ impl Importer {
                 Err(_) => break,
             }
         }
-        self.overdue.push((gid, worker.life));
+        self.abandoned.push((gid, worker.liveness));
         Err(NO_ANSWER.into())
     }
 
-    /// Returns a publisher whose overdue import has ended, and allows imports from it again.
+    /// Returns a publisher whose abandoned worker has exited, and allows imports from it again.
     pub fn recover(&mut self) -> Option<Gid> {
-        let index = self.overdue.iter().position(|(_, life)| life.strong_count() == 0)?;
-        Some(self.overdue.swap_remove(index).0)
+        let index = self.abandoned.iter().position(|(_, liveness)| liveness.strong_count() == 0)?;
+        Some(self.abandoned.swap_remove(index).0)
     }
 }
 
-/// A thread that ends when its channels are dropped, and then releases what it has imported.
+/// An import thread. It exits when its channels are dropped, and then releases what it has imported.
 struct Worker {
     requests: mpsc::Sender<Request>,
     responses: mpsc::Receiver<Response>,
-    /// The thread has the only strong reference.
-    life: Weak<()>,
+    /// The thread has the only strong reference, so the count drops to zero when it exits.
+    liveness: Weak<()>,
 }
 
 impl Worker {
@@ -98,7 +104,7 @@ impl Worker {
         let (requests, inbox) = mpsc::channel::<Request>();
         let (outbox, responses) = mpsc::channel();
         let alive = Arc::new(());
-        let life = Arc::downgrade(&alive);
+        let liveness = Arc::downgrade(&alive);
         let work = move || {
             for (publisher, descriptors) in inbox {
                 let importing = IMPORTING.read();
@@ -110,7 +116,7 @@ impl Worker {
         };
         background::spawn(Builder::new().name("shoal-import".into()), work)
             .map_err(|error| format!("no thread can be started: {error}"))?;
-        Ok(Worker { requests, responses, life })
+        Ok(Worker { requests, responses, liveness })
     }
 }
 

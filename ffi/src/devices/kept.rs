@@ -1,5 +1,8 @@
-//! The buffers that a publisher keeps for unread samples. ROS has no call that keeps a buffer, so the publisher imports
-//! a descriptor as a subscription would.
+//! Keeps the device buffers of a publisher's unread samples alive.
+//!
+//! Such a sample has only descriptors of its buffers, so their memory must not be reused before the subscriptions have
+//! imported (mapped) it. ROS has no call that pins a buffer. The publisher therefore imports each buffer itself, as a
+//! subscription would, and stores the import here.
 
 use std::sync::Arc;
 
@@ -7,31 +10,32 @@ use shoal_rmw::{Audience, ForkSafe, Gid, Mutex, Publisher};
 
 use super::backend::Imported;
 
-/// The most messages, and the most bytes of messages of equal size, whose buffers one publisher keeps.
+/// Limits on the buffers that one publisher keeps. The byte limit assumes that its messages have equal sizes.
 const MAX_MESSAGES: u64 = 64;
 const MAX_BYTES: u64 = 512 << 20;
 
 /// The stores of all publishers. A store outlives its publisher if samples are unread.
 static STORES: ForkSafe<Vec<Arc<Store>>> = ForkSafe::new(Vec::new());
 
-/// After how many newer samples the buffers of a message are released, if the deepest reader has this depth. One more
-/// than the depth lets that reader finish an import while the next sample is sent.
+/// The number of newer samples after which the buffers (`bytes` in all) of a message are released. `depth` is the
+/// largest queue depth of the readers. One extra sample lets such a reader finish an import while the next one is sent.
 pub fn kept_for(depth: u32, bytes: usize) -> u64 {
     (u64::from(depth) + 1).min((MAX_BYTES / bytes.max(1) as u64).clamp(2, MAX_MESSAGES))
 }
 
-/// The buffers of one sample.
+/// The kept buffers of one sample.
 pub struct Kept {
     pub _buffers: Vec<Imported>,
-    /// The subscriptions that have got descriptors.
+    /// The subscriptions that were sent descriptors.
     pub readers: Vec<Gid>,
-    /// The sample after which these subscriptions no longer trust the descriptors.
+    /// The sequence number at which the buffers are released. Subscriptions reject the descriptors from then on.
     pub until: u64,
 }
 
-/// What one publisher keeps.
+/// The kept buffers of one publisher.
 pub struct Store {
     samples: Mutex<Vec<Kept>>,
+    /// Whether the publisher is gone, and no reader can take its samples any more.
     has_ended: Box<dyn Fn() -> bool + Send + Sync>,
     /// A forked child must not release the buffers of its parent.
     pid: u32,
@@ -45,8 +49,8 @@ impl Store {
             Store { samples: Mutex::new(Vec::new()), has_ended: publisher.watch_end(), pid: std::process::id() };
         let store = Arc::new(store);
         STORES.lock().push(store.clone());
-        // The destructor of a back end's static pool may wait for all imports. The pool exists by now, so this handler
-        // runs before that destructor.
+        // The destructor of a back end's static buffer pool may wait until all imports are released. The first import
+        // has created that pool, and exit handlers run in reverse order, so `release_all` runs before the destructor.
         // SAFETY: the plugin is never unloaded.
         unsafe { libc::atexit(release_all) };
         store
@@ -61,10 +65,11 @@ impl Store {
         self.samples.lock().retain(|kept| kept.until > newest);
     }
 
-    /// Releases the buffers whose readers have read everything or are gone. `audience` is newer than each sample here.
+    /// Releases the buffers whose readers have read everything or are gone. `audience` must have been read after the
+    /// last kept sample was sent.
     pub fn release_read(&self, audience: &Audience) {
-        let behind = || audience.members.iter().filter(|member| member.has_unread);
-        self.samples.lock().retain(|kept| behind().any(|member| kept.readers.contains(&member.gid)));
+        let with_unread = || audience.members.iter().filter(|member| member.has_unread);
+        self.samples.lock().retain(|kept| with_unread().any(|member| kept.readers.contains(&member.gid)));
     }
 }
 
@@ -78,7 +83,7 @@ extern "C" fn release_all() {
 }
 
 fn release_where(is_due: impl Fn(&Store) -> bool) {
-    // No back end is called under this lock.
+    // Work on a copy of the list, so that no back end is called while `STORES` is locked.
     let stores = STORES.lock().clone();
     for store in stores.iter().filter(|store| store.pid == std::process::id() && is_due(store)) {
         store.samples.lock().clear();

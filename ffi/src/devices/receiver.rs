@@ -1,4 +1,11 @@
-//! Takes messages for a subscription that accepts buffers on devices.
+//! Takes messages for a subscription that accepts buffers on devices, such as images on a GPU.
+//!
+//! A sample's attachment has the message without its buffers, and a descriptor of each buffer. A take imports (maps)
+//! the buffers through their back end, ROS's plugin for that kind of device, and moves them into the message. If that
+//! fails, the take uses the sample's CPU copy of the whole message, or counts a loss if there is none.
+//!
+//! The subscription's note lists its back ends and the results of its imports, and can request CPU copies. Publishers
+//! read the note to decide what to send.
 
 use std::sync::{Arc, Weak};
 
@@ -13,14 +20,16 @@ use crate::log;
 use crate::message::Target;
 use crate::typesupport::{MessageType, Scratch};
 
-/// How many publishers the note of a subscription lists. It forgets the oldest first.
+/// The note lists import results for at most this many publishers, and drops the oldest first.
 const MAX_PUBLISHERS: usize = 256;
 
+/// Reasons why a subscription requests CPU copies.
 const FILTERED: &str = "it has a content filter";
 const TAKES_BYTES: &str = "it takes serialized or zero-copy messages";
+
 const TOO_LATE: &str = "the subscription was further behind than its publisher keeps buffers; take faster";
 
-type Taken = shoal_rmw::Result<Option<MessageInfo>>;
+type TakeResult = shoal_rmw::Result<Option<MessageInfo>>;
 
 /// Makes a message from the CDR body without its buffers, and from these buffers.
 type Assemble<'a> = &'a mut dyn FnMut(&[u8], Vec<Imported>) -> Result<(), String>;
@@ -34,8 +43,8 @@ pub struct Receiver {
 impl Receiver {
     /// Call this before the subscription joins its topic, so that no publisher finds the subscription without its note.
     ///
-    /// `accepted` is the subscription's `acceptable_buffer_backends`. No list is refused, because every subscription
-    /// also accepts CPU memory.
+    /// `accepted` is the subscription's `acceptable_buffer_backends`. Unknown names are not an error, because every
+    /// subscription also accepts CPU memory. Returns `None` if no back end applies.
     pub fn new(
         context: &Arc<Context>,
         gid: Gid,
@@ -59,7 +68,7 @@ impl Receiver {
         let mut state = State {
             own,
             context: Arc::downgrade(context),
-            note: SubscriptionNote { backends: Backend::announce(&backends), ..SubscriptionNote::default() },
+            note: SubscriptionNote { backends: Backend::advertisement(&backends), ..SubscriptionNote::default() },
             written: None,
             filter: None,
             importer: Importer::new(backends),
@@ -69,72 +78,73 @@ impl Receiver {
         Some(Box::new(Receiver { message_type: message_type.clone(), state: Mutex::new(state) }))
     }
 
-    /// Call this when the subscription's content filter has changed.
     pub fn set_filter(&self, subscription: &Subscription, filter: Option<Arc<dyn SampleFilter>>) {
         let state = &mut *self.state.lock();
         state.set_filter(filter);
-        state.announce(subscription);
+        state.publish_note_if_changed(subscription);
     }
 
     /// Takes a message, and leaves its buffers on their devices if the sample has descriptors for this subscription.
     #[cold]
     #[inline(never)]
-    pub fn take(&self, subscription: &Subscription, target: &Target<'_>) -> Taken {
+    pub fn take(&self, subscription: &Subscription, target: &Target<'_>) -> TakeResult {
         let state = &mut *self.state.lock();
-        let holder: Holder = &mut |message, _| target.fill(message);
+        let consume: Holder = &mut |message, _| target.fill(message);
         if state.filter.is_some() {
-            return self.take_copy(state, subscription, None, holder);
+            return self.take_copy(state, subscription, None, consume);
         }
-        let assemble: Assemble = &mut |rest, buffers| {
-            target.fill(incoming(rest)).map_err(|error| error.to_string())?;
+        let assemble: Assemble = &mut |bare_body, buffers| {
+            target.fill(incoming(bare_body)).map_err(|error| error.to_string())?;
             // SAFETY: the target is a message of the subscription's type, which this call may write.
             unsafe { Imported::install(buffers, &self.message_type, target.address().cast_mut().cast()) }
         };
         state.recover();
         let sink = &mut |attachment: Attachment<'_>| state.receive(&attachment, assemble);
-        let taken = subscription.take_attached(sink, None, holder);
-        state.announce(subscription);
+        let taken = subscription.take_attached(sink, None, consume);
+        state.publish_note_if_changed(subscription);
         taken
     }
 
-    /// Takes a message with all its bytes, like [`Subscription::take_held`], and asks the publishers for copies from
-    /// now on.
+    /// Takes a message with all its bytes, like [`Subscription::take_held`], and requests CPU copies from now on.
     #[inline(never)]
-    pub fn take_bytes(&self, subscription: &Subscription, min_bytes: Option<usize>, holder: Holder<'_>) -> Taken {
+    pub fn take_bytes(&self, subscription: &Subscription, min_bytes: Option<usize>, consume: Holder<'_>) -> TakeResult {
         let state = &mut *self.state.lock();
         state.note.refusal.get_or_insert_with(|| TAKES_BYTES.into());
-        self.take_copy(state, subscription, min_bytes, holder)
+        self.take_copy(state, subscription, min_bytes, consume)
     }
 
-    /// Takes a message for a subscription that has asked for copies. The samples that were sent before that request are
-    /// imported, copied and filtered here.
+    /// Takes a message for a subscription that has requested CPU copies. A sample that was sent before the request has
+    /// only descriptors. It is imported, serialized and filtered here, and the loop continues if the filter rejects it.
     fn take_copy(
         &self,
         state: &mut State,
         subscription: &Subscription,
         min_bytes: Option<usize>,
-        holder: Holder<'_>,
-    ) -> Taken {
+        consume: Holder<'_>,
+    ) -> TakeResult {
         state.recover();
         loop {
             let mut copy = None;
-            let assemble: Assemble = &mut |rest, buffers| self.serialize(rest, buffers).map(|body| copy = Some(body));
+            let assemble: Assemble = &mut |bare_body, buffers| {
+                copy = Some(self.serialize(bare_body, buffers)?);
+                Ok(())
+            };
             let sink =
                 &mut |attachment: Attachment<'_>| Ok(!attachment.has_message && state.receive(&attachment, assemble)?);
-            let taken = subscription.take_attached(sink, min_bytes, holder);
-            state.announce(subscription);
+            let taken = subscription.take_attached(sink, min_bytes, consume);
+            state.publish_note_if_changed(subscription);
             let Some(body) = copy else { return taken };
             if state.filter.as_ref().is_none_or(|filter| filter.accepts(incoming(&body))) {
-                holder(incoming(&body), None)?;
+                consume(incoming(&body), None)?;
                 return taken;
             }
         }
     }
 
     /// The whole CDR body of a message, from the body without its buffers and from these buffers.
-    fn serialize(&self, rest: &[u8], buffers: Vec<Imported>) -> Result<Vec<u8>, String> {
+    fn serialize(&self, bare_body: &[u8], buffers: Vec<Imported>) -> Result<Vec<u8>, String> {
         let mut message = Scratch::new(&self.message_type).map_err(|error| error.to_string())?;
-        message.fill(incoming(rest)).map_err(|error| error.to_string())?;
+        message.fill(incoming(bare_body)).map_err(|error| error.to_string())?;
         // SAFETY: a message of this type that only this call has.
         unsafe { Imported::install(buffers, &self.message_type, message.as_mut_ptr()) }?;
         message.body().map_err(|error| error.to_string())
@@ -146,15 +156,15 @@ struct State {
     context: Weak<Context>,
     importer: Importer,
     note: SubscriptionNote,
-    /// The note as the publishers know it.
+    /// The last version of the note that was written successfully.
     written: Option<SubscriptionNote>,
     filter: Option<Arc<dyn SampleFilter>>,
 }
 
 impl State {
-    /// Returns whether a message was assembled. After a failure, the take uses the sample's bytes, or counts a loss.
+    /// Imports the buffers and assembles the message. `Ok(false)`: that failed, and the take must use the CPU copy.
     fn receive(&mut self, attachment: &Attachment<'_>, assemble: Assemble<'_>) -> shoal_rmw::Result<bool> {
-        match self.import(attachment).and_then(|(rest, buffers)| assemble(rest, buffers)) {
+        match self.import(attachment).and_then(|(bare_body, buffers)| assemble(bare_body, buffers)) {
             Ok(()) => Ok(true),
             Err(_) if attachment.has_message => Ok(false),
             Err(reason) => {
@@ -165,10 +175,11 @@ impl State {
     }
 
     fn import<'a>(&mut self, attachment: &'a Attachment<'_>) -> Result<(&'a [u8], Vec<Imported>), String> {
-        let (manifest, rest) = Manifest::split(&attachment.bytes).ok_or("its descriptors are damaged")?;
+        let (manifest, bare_body) = Manifest::split(&attachment.bytes).ok_or("its descriptors are damaged")?;
         let Manifest { process, backends, kept_for, readers } = manifest;
         let own = readers.into_iter().find(|(reader, _)| *reader == self.own.gid);
         let (_, descriptors) = own.ok_or("it was sent while the subscription joined")?;
+        // The publisher releases the buffers once it has sent `kept_for` newer samples.
         let check_kept = || if (attachment.newer)() < kept_for { Ok(()) } else { Err(TOO_LATE) };
         check_kept()?;
         let publisher = self.own.peer(attachment.publisher);
@@ -178,11 +189,10 @@ impl State {
             }
         }
         let imported = self.importer.import(publisher, process, descriptors);
-        // A back end may not notice that it has reused the memory. If the publisher still keeps the buffers now, it has
-        // kept them during the import.
+        // Check again, because a back end might not notice that the memory was reused during the import.
         check_kept()?;
         self.record_import(attachment.publisher, imported.as_ref().map(|_| ()).map_err(String::clone));
-        Ok((rest, imported?))
+        Ok((bare_body, imported?))
     }
 
     fn record_import(&mut self, publisher: Gid, result: Result<(), String>) {
@@ -196,27 +206,27 @@ impl State {
         }
     }
 
-    /// Accepts descriptors again from the publishers whose overdue import has ended.
+    /// Accepts descriptors again from the publishers for which an import had blocked and has now returned.
     fn recover(&mut self) {
         while let Some(publisher) = self.importer.recover() {
             self.note.imports.retain(|(known, _)| *known != publisher);
         }
     }
 
-    /// A content filter needs the bytes.
+    /// Also requests CPU copies while there is a filter, which has to read the buffers' contents.
     fn set_filter(&mut self, filter: Option<Arc<dyn SampleFilter>>) {
         self.note.refusal = filter.is_some().then(|| FILTERED.into());
         self.filter = filter;
     }
 
-    fn announce(&mut self, subscription: &Subscription) {
+    fn publish_note_if_changed(&mut self, subscription: &Subscription) {
         if self.written.as_ref() != Some(&self.note) {
             self.write_note(subscription.context());
             subscription.announce_note();
         }
     }
 
-    /// If shared memory is full, the publishers send copies, and the next take tries again.
+    /// If shared memory is too full for the note, publishers send CPU copies, and the next take tries again.
     fn write_note(&mut self, context: &Context) {
         let is_written = context.set_endpoint_note(self.own.gid, Some(&encode(&self.note)));
         self.written = is_written.then(|| self.note.clone());

@@ -1,4 +1,9 @@
-//! Publishes messages that have buffers on devices.
+//! Publishes messages that have buffers on devices, such as images on a GPU.
+//!
+//! Each reader gets either *descriptors*, from which it imports (maps) the buffers through their back end (ROS's plugin
+//! for that kind of device), or a *copy* of the buffers' bytes. The subscriptions' notes say what they accept. The copy
+//! is omitted only if every reader gets descriptors and has imported from this publisher before. The publisher also
+//! imports the buffers itself, which keeps their memory from being reused while the sample is unread.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -12,7 +17,7 @@ use super::kept::{self, Kept, Store};
 use crate::message::Typed;
 use crate::typesupport::MessageType;
 
-/// How often a publish describes its buffers while the readers keep changing. The last try includes the bytes.
+/// A publish starts over if its readers change meanwhile. The last try includes the copy, which suits any reader.
 const MAX_TRIES: u32 = 4;
 
 /// The part of a publisher whose type can have buffers. It loads the back ends at the first buffer on a device.
@@ -37,12 +42,12 @@ impl Sender {
         let state = self.0.get_or_init(|| Box::new(Mutex::new(State::new(publisher, message_type))));
         for tries_left in (0..MAX_TRIES).rev() {
             // The state is not locked during the send, which may wait for readers, and may call the user's callbacks.
-            let Some(mut described) = state.lock().describe(publisher, &buffers)? else { break };
+            let Some(mut prepared) = state.lock().prepare(publisher, &buffers)? else { break };
             if tries_left == 0 {
-                described.only_for = None;
+                prepared.omit_copy_for = None;
             }
-            if let Some(sequence) = described.send(publisher, typed, outgoing)? {
-                state.lock().keep(publisher, sequence, Some(described));
+            if let Some(sequence) = prepared.send(publisher, typed, outgoing)? {
+                state.lock().keep_buffers(publisher, sequence, Some(prepared));
                 return Ok(sequence);
             }
         }
@@ -52,24 +57,24 @@ impl Sender {
     fn publish_bytes(&self, publisher: &Publisher, outgoing: &dyn Outgoing) -> shoal_rmw::Result<u64> {
         let sequence = publisher.publish(outgoing)?;
         if let Some(state) = self.0.get() {
-            state.lock().keep(publisher, sequence, None);
+            state.lock().keep_buffers(publisher, sequence, None);
         }
         Ok(sequence)
     }
 }
 
 /// A message that is sent with descriptors.
-struct Described {
+struct Prepared {
     manifest: Manifest,
     /// The publisher's own imports of the buffers.
     imports: Vec<Imported>,
-    /// The generation of the audience, if none of its members needs the bytes.
-    only_for: Option<u64>,
-    /// A subscription has not imported a buffer yet, so it may turn out to need the bytes.
-    is_untried: bool,
+    /// The copy may be omitted as long as the audience has this generation. `None`: the copy is required.
+    omit_copy_for: Option<u64>,
+    /// A subscription has not imported a buffer yet, so the copy is included as a precaution.
+    has_untested_reader: bool,
 }
 
-impl Described {
+impl Prepared {
     /// `Ok(None)`: the readers have changed meanwhile, and nothing was sent.
     fn send(
         &self,
@@ -78,12 +83,12 @@ impl Described {
         outgoing: &dyn Outgoing,
     ) -> shoal_rmw::Result<Option<u64>> {
         let attachment = self.manifest.attach_to(typed.without_devices()?);
-        let send = |only_for| publisher.publish_attached(outgoing, &attachment, only_for);
-        if self.is_untried && self.only_for.is_some() {
+        let send = |omit_copy_for| publisher.publish_attached(outgoing, &attachment, omit_copy_for);
+        if self.has_untested_reader && self.omit_copy_for.is_some() {
             // A copy that is only a precaution must not fail the publish, for example if it exceeds shared memory.
-            return send(None).or_else(|_| send(self.only_for));
+            return send(None).or_else(|_| send(self.omit_copy_for));
         }
-        send(self.only_for)
+        send(self.omit_copy_for)
     }
 }
 
@@ -122,50 +127,52 @@ impl State {
     }
 
     /// Decides what each reader gets. `None`: all get copies.
-    fn describe(&mut self, publisher: &Publisher, buffers: &[DeviceField<'_>]) -> shoal_rmw::Result<Option<Described>> {
+    fn prepare(&mut self, publisher: &Publisher, buffers: &[DeviceField<'_>]) -> shoal_rmw::Result<Option<Prepared>> {
         let audience = publisher.audience()?;
-        self.update(publisher.context(), &audience);
+        self.refresh(publisher.context(), &audience);
         let mut imports = None;
         let mut readers = Vec::new();
         let mut reasons = Vec::new();
         let mut depth = 0;
         for member in &audience.members {
-            let made = self.descriptors(&audience, member, buffers).and_then(|descriptors| {
+            let result = self.descriptors(&audience, member, buffers).and_then(|descriptors| {
+                // The publisher imports the buffers once, when the first reader gets descriptors.
                 let imported = imports.get_or_insert_with(|| self.import_own(&audience, member, buffers));
                 imported.as_ref().map_err(|reason| format!("its publisher cannot keep the buffer: {reason}"))?;
                 Ok(descriptors)
             });
-            reasons.push((member.gid, made.as_ref().err().cloned()));
-            if let Ok(descriptors) = made {
+            reasons.push((member.gid, result.as_ref().err().cloned()));
+            if let Ok(descriptors) = result {
                 readers.push((member.gid, descriptors));
                 depth = depth.max(member.depth.unwrap_or(0));
             }
         }
-        let copy = Self::reason_to_copy(&audience, readers.len());
-        let is_untried = self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none());
-        let copy_reason = copy.or(is_untried.then_some("a subscription has not imported a buffer yet"));
+        let must_copy = Self::reason_to_copy(&audience, readers.len());
+        let has_untested_reader = self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none());
+        let copy_reason = must_copy.or(has_untested_reader.then_some("a subscription has not imported a buffer yet"));
         self.write_note(publisher.context(), PublisherNote { readers: reasons, copy: copy_reason.map(str::to_owned) });
-        if readers.is_empty() && copy.is_some() {
+        if readers.is_empty() && must_copy.is_some() {
             return Ok(None);
         }
         let kept_for = kept::kept_for(depth, buffers.iter().map(|buffer| buffer.size).sum());
-        let backends = Backend::announce(&self.importer.backends);
-        Ok(Some(Described {
+        let backends = Backend::advertisement(&self.importer.backends);
+        Ok(Some(Prepared {
             manifest: Manifest { process: self.process, backends, kept_for, readers },
             imports: imports.and_then(Result::ok).unwrap_or_default(),
-            only_for: copy.is_none().then_some(audience.generation),
-            is_untried,
+            omit_copy_for: must_copy.is_none().then_some(audience.generation),
+            has_untested_reader,
         }))
     }
 
-    /// Releases what was read, and reads the notes of the subscriptions if they may have changed.
-    fn update(&mut self, context: &Context, audience: &Audience) {
+    /// Releases the buffers of samples that were read. Reloads the subscriptions' notes if the audience has changed.
+    fn refresh(&mut self, context: &Context, audience: &Audience) {
         if let Some(store) = &self.store {
             store.release_read(audience);
         }
-        if self.generation.replace(audience.generation) == Some(audience.generation) {
+        if self.generation == Some(audience.generation) {
             return;
         }
+        self.generation = Some(audience.generation);
         let mut known = std::mem::take(&mut self.peers);
         for &AudienceMember { gid, .. } in &audience.members {
             let note = read_endpoint_note(context.dir(), gid).and_then(|bytes| decode::<SubscriptionNote>(&bytes));
@@ -200,7 +207,7 @@ impl State {
             return Err(format!("an import has failed: {reason}"));
         }
         let describe = |buffer: &DeviceField<'_>| {
-            let backend = Backend::of(&self.importer.backends, buffer);
+            let backend = Backend::owner_of(&self.importer.backends, buffer);
             let backend = backend.ok_or("the back end of the buffer is not installed for its publisher")?;
             let name = &backend.name;
             if !peer.note.backends.iter().any(|(accepted, _)| accepted == name) {
@@ -214,7 +221,7 @@ impl State {
         buffers.iter().map(describe).collect()
     }
 
-    /// Imports the buffers as `member` will. The descriptors are new ones, because an import may use a descriptor up.
+    /// Imports the buffers as `member` will. This makes new descriptors, because an import may consume one.
     fn import_own(
         &mut self,
         audience: &Audience,
@@ -225,11 +232,11 @@ impl State {
         self.importer.import_own(self.own.clone(), self.process, descriptors)
     }
 
-    /// Why the sample needs the bytes, if `described` readers get descriptors.
-    fn reason_to_copy(audience: &Audience, described: usize) -> Option<&'static str> {
+    /// Why the sample must include the copy, given how many readers get descriptors. `None` if it need not.
+    fn reason_to_copy(audience: &Audience, with_descriptors: usize) -> Option<&'static str> {
         if !audience.allows_attachments {
             Some("it has a journal, keys, a stream or a work queue")
-        } else if described < audience.members.len() {
+        } else if with_descriptors < audience.members.len() {
             Some("a subscription gets copies")
         } else if audience.expects_more {
             Some("it keeps messages for a late joiner, a recorder or a bridge")
@@ -246,9 +253,9 @@ impl State {
         }
     }
 
-    /// Keeps the buffers of a sample that was just sent, and releases those that it has replaced.
-    fn keep(&mut self, publisher: &Publisher, sequence: u64, described: Option<Described>) {
-        if let Some(Described { manifest, imports, .. }) = described.filter(|it| !it.imports.is_empty()) {
+    /// Keeps the buffers of a sample that was just sent, and releases those of samples that are now too old.
+    fn keep_buffers(&mut self, publisher: &Publisher, sequence: u64, prepared: Option<Prepared>) {
+        if let Some(Prepared { manifest, imports, .. }) = prepared.filter(|prepared| !prepared.imports.is_empty()) {
             let readers = manifest.readers.iter().map(|(gid, _)| *gid).collect();
             let kept = Kept { _buffers: imports, readers, until: sequence + manifest.kept_for };
             self.store.get_or_insert_with(|| Store::new(publisher)).add(kept);

@@ -6,7 +6,7 @@ use shoal_rmw::Discovery;
 use crate::boundary::Failure;
 use crate::sys::{self, rcutils_allocator_t, rmw_init_options_t, rmw_ret_t};
 
-/// The hash of a message type. `compute` gives the one that later distributions generate.
+/// The hash of a message type. Humble generates none, so `compute` derives it from the type's fields.
 ///
 /// # Safety
 /// Always safe.
@@ -44,7 +44,6 @@ pub fn discovery(options: &rmw_init_options_t) -> Result<Discovery, Failure> {
     Ok(if is_local { Discovery::Localhost } else { Discovery::SystemDefault })
 }
 
-/// Always empty.
 pub fn static_peers(_: &rmw_init_options_t) -> Vec<String> {
     Vec::new()
 }

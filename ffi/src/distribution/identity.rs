@@ -12,7 +12,7 @@ use crate::sys;
 /// The distribution that the plugin was built for, as in `ROS_DISTRO`.
 pub const NAME: &str = env!("SHOAL_ROS_DISTRO");
 
-/// The label in this plugin's file. `shoal doctor` reads the distribution there.
+/// Embeds the distribution's name in the library file, where `shoal doctor` searches for it.
 static LABEL: Label = Label::new(NAME);
 
 /// An error text if the plugin runs on another distribution than it was built for. It cannot work there, because
@@ -20,7 +20,7 @@ static LABEL: Label = Label::new(NAME);
 pub fn mismatch() -> Option<String> {
     let built = Identity::of_build();
     let running = Identity::of_process();
-    if running.fits(&built) {
+    if running.matches(&built) {
         return None;
     }
     // `black_box` also keeps the linker from removing the label from the library.
@@ -38,10 +38,10 @@ pub fn mismatch() -> Option<String> {
 /// The properties that identify a distribution. No update of a distribution changes them, and reading them is safe on
 /// every distribution.
 struct Identity {
-    /// `RMW_EVENT_INVALID`.
-    no_event: sys::rmw_event_type_t,
+    /// The numeric value of `RMW_EVENT_INVALID`, which differs between Humble, Jazzy and Kilted.
+    invalid_event: sys::rmw_event_type_t,
     /// Whether librmw has structs for the endpoints of services.
-    describes_services: bool,
+    has_service_endpoint_info: bool,
     /// `None` if the `package.xml` of `rmw` is not installed. Only this distinguishes Lyrical from later distributions.
     release: Option<Release>,
 }
@@ -49,29 +49,29 @@ struct Identity {
 impl Identity {
     fn of_build() -> Identity {
         Identity {
-            no_event: sys::RMW_EVENT_INVALID,
-            describes_services: cfg!(ros_has = "rmw_get_clients_info_by_service"),
+            invalid_event: sys::RMW_EVENT_INVALID,
+            has_service_endpoint_info: cfg!(ros_has = "rmw_get_clients_info_by_service"),
             release: Release::parse(env!("SHOAL_RMW_RELEASE")),
         }
     }
 
     fn of_process() -> Identity {
         // SAFETY: returns a struct by value, which is the same in all distributions.
-        let no_event = unsafe { sys::rmw_get_zero_initialized_event() }.event_type;
-        let describes_services = !symbol(c"rmw_service_endpoint_info_fini").is_null();
-        Identity { no_event, describes_services, release: loaded_release() }
+        let invalid_event = unsafe { sys::rmw_get_zero_initialized_event() }.event_type;
+        let has_service_endpoint_info = !symbol(c"rmw_service_endpoint_info_fini").is_null();
+        Identity { invalid_event, has_service_endpoint_info, release: loaded_release() }
     }
 
-    fn fits(&self, other: &Identity) -> bool {
-        self.no_event == other.no_event
-            && self.describes_services == other.describes_services
+    fn matches(&self, other: &Identity) -> bool {
+        self.invalid_event == other.invalid_event
+            && self.has_service_endpoint_info == other.has_service_endpoint_info
             && self.release.zip(other.release).is_none_or(|(own, other)| own == other)
     }
 
-    /// `sourced` is the value of `ROS_DISTRO`.
-    fn name(&self, sourced: Option<&str>) -> String {
-        let name = match (self.release, self.no_event, self.describes_services) {
-            (Some(release), ..) => release.name_or(sourced),
+    /// The name of the distribution, for the error message. `ros_distro` is the value of `ROS_DISTRO`.
+    fn name(&self, ros_distro: Option<&str>) -> String {
+        let name = match (self.release, self.invalid_event, self.has_service_endpoint_info) {
+            (Some(release), ..) => release.name_or(ros_distro),
             (None, 7, false) => Some("humble"),
             (None, 11, false) => Some("jazzy"),
             (None, 0, false) => Some("kilted"),
@@ -94,16 +94,16 @@ pub(super) fn symbol(name: &CStr) -> *mut c_void {
     unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr()) }
 }
 
-/// The release in the prefix from which this process has loaded librmw.
+/// The version of `rmw` in the install prefix from which this process has loaded librmw.
 fn loaded_release() -> Option<Release> {
     // SAFETY: zeros are a valid `Dl_info`. `dladdr` accepts any address, and on success it gives the path of a loaded
     // library, which ends with NUL. librmw stays loaded as long as the plugin.
     let library = unsafe {
-        let mut place: libc::Dl_info = std::mem::zeroed();
-        if libc::dladdr(symbol(c"rmw_get_zero_initialized_event"), &mut place) == 0 || place.dli_fname.is_null() {
+        let mut info: libc::Dl_info = std::mem::zeroed();
+        if libc::dladdr(symbol(c"rmw_get_zero_initialized_event"), &mut info) == 0 || info.dli_fname.is_null() {
             return None;
         }
-        Path::new(OsStr::from_bytes(CStr::from_ptr(place.dli_fname).to_bytes()))
+        Path::new(OsStr::from_bytes(CStr::from_ptr(info.dli_fname).to_bytes()))
     };
     Release::installed(library.canonicalize().ok()?.parent()?.parent()?)
 }
@@ -113,13 +113,13 @@ mod tests {
     use super::*;
 
     fn like_lyrical(version: &str) -> Identity {
-        Identity { no_event: 0, describes_services: true, release: Release::parse(version) }
+        Identity { invalid_event: 0, has_service_endpoint_info: true, release: Release::parse(version) }
     }
 
     #[test]
     fn the_successor_of_lyrical_is_another_distribution() {
         let next = like_lyrical("7.12.0");
-        assert!(!next.fits(&like_lyrical("7.10.1")) && like_lyrical("7.10.4").fits(&like_lyrical("7.10.1")));
+        assert!(!next.matches(&like_lyrical("7.10.1")) && like_lyrical("7.10.4").matches(&like_lyrical("7.10.1")));
         assert_eq!(next.name(Some("lyrical")) + &next.release_suffix(), "another distribution with rmw 7.12");
         assert_eq!(like_lyrical("").name(None), "lyrical or newer");
     }

@@ -1,7 +1,7 @@
-//! Names that the headers of Humble lack, and one that those of Jazzy lack before rmw 7.3.2. `sys` imports them with a
-//! glob, so a declaration in the installed headers hides the one here.
+//! Fallback declarations for names that older headers lack: those of Humble, and for one name those of Jazzy before rmw
+//! 7.3.2. `sys` imports them with a glob, so a declaration in the installed headers shadows the one here.
 //!
-//! A client library that lacks a name never passes that value, and never calls that function.
+//! The values do not matter, because a client library that lacks a name never passes that value or calls that function.
 #![allow(non_camel_case_types, dead_code, missing_docs)]
 
 use std::ffi::{c_char, c_void};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
-/// The major and minor version of `rmw`. Each distribution keeps its pair for life, and Rolling moves on to the next.
+/// The major and minor version of `rmw`. They are fixed for each distribution; only Rolling changes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Release(u32, u32);
 
@@ -14,7 +14,7 @@ const LYRICAL: Release = Release(7, 10);
 const SUPPORTED: [(Release, &str); 4] =
     [(HUMBLE, "humble"), (Release(7, 3), "jazzy"), (Release(7, 8), "kilted"), (LYRICAL, "lyrical")];
 
-/// Distributions that had ended before the plugin supported them.
+/// Distributions that reached their end of life before the plugin supported them.
 const ENDED: [(Release, &str); 3] = [(Release(1, 0), "foxy"), (Release(3, 3), "galactic"), (Release(7, 1), "iron")];
 
 impl Release {
@@ -40,12 +40,12 @@ impl Release {
         self < HUMBLE || ENDED.iter().any(|(release, _)| *release == self)
     }
 
-    /// The name of this release's distribution. For an unknown one that is `sourced`, the value of `ROS_DISTRO`, unless
-    /// that is the name of another release. The newest release counts as unknown if `sourced` is, because a successor
-    /// begins with the same version.
+    /// Like [`name`](Self::name), but falls back to `sourced`, the value of `ROS_DISTRO`, if that is not the name of a
+    /// known distribution. For the newest release such a name takes precedence, because the next distribution starts
+    /// out with the same version of `rmw`.
     pub fn name_or(self, sourced: Option<&str>) -> Option<&str> {
-        let is_free = |name: &&str| !name.is_empty() && SUPPORTED.iter().chain(&ENDED).all(|(_, known)| known != name);
-        let unknown = sourced.filter(is_free);
+        let is_new = |name: &&str| !name.is_empty() && SUPPORTED.iter().chain(&ENDED).all(|(_, known)| known != name);
+        let unknown = sourced.filter(is_new);
         if self == LYRICAL {
             return unknown.or(self.name());
         }

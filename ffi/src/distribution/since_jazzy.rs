@@ -44,12 +44,11 @@ pub fn service_messages(handle: &sys::rosidl_service_type_support_t) -> [*const 
     [handle.request_typesupport, handle.response_typesupport]
 }
 
-/// Stores the type hash in the description of an endpoint.
 pub fn report_hash(endpoint: &mut sys::rmw_topic_endpoint_info_t, hash: TypeHash) {
     endpoint.topic_type_hash = sys::rosidl_type_hash_t { version: hash.version, value: hash.value };
 }
 
-/// How far the options ask a context to discover others.
+/// The discovery range that the options request.
 pub fn discovery(options: &rmw_init_options_t) -> Result<Discovery, Failure> {
     match options.discovery_options.automatic_discovery_range {
         sys::RMW_AUTOMATIC_DISCOVERY_RANGE_OFF => Ok(Discovery::Off),
@@ -74,11 +73,11 @@ pub fn static_peers(options: &rmw_init_options_t) -> Vec<String> {
 }
 
 /// Finds a function of librmw that Humble lacks. If the plugin were linked against it, Humble could not load the
-/// plugin, and users would see an undefined symbol in place of the names of the two distributions.
+/// plugin, and users would see an undefined symbol instead of the error about mismatched distributions.
 ///
 /// # Safety
 /// `F` is a pointer to a function with the signature that `name` has.
-unsafe fn function<F>(name: &CStr) -> Option<F> {
+unsafe fn find_function<F>(name: &CStr) -> Option<F> {
     let address = symbol(name);
     // SAFETY: the caller guarantees that `F` points to this function.
     (!address.is_null()).then(|| unsafe { std::mem::transmute_copy::<*mut c_void, F>(&address) })
@@ -99,7 +98,7 @@ pub unsafe fn init_discovery(options: &mut rmw_init_options_t, allocator: &mut r
     const _: Init = sys::rmw_discovery_options_init;
     // SAFETY: the line above checks the signature. The caller guarantees a valid allocator.
     unsafe {
-        let Some(init) = function::<Init>(c"rmw_discovery_options_init") else { return sys::RMW_RET_ERROR };
+        let Some(init) = find_function::<Init>(c"rmw_discovery_options_init") else { return sys::RMW_RET_ERROR };
         init(&mut options.discovery_options, 0, allocator)
     }
 }
@@ -118,7 +117,7 @@ pub unsafe fn copy_discovery(
     const _: Duplicate = sys::rmw_discovery_options_copy;
     // SAFETY: the line above checks the signature. The caller guarantees valid options and a valid allocator.
     unsafe {
-        let Some(copy) = function::<Duplicate>(c"rmw_discovery_options_copy") else { return sys::RMW_RET_ERROR };
+        let Some(copy) = find_function::<Duplicate>(c"rmw_discovery_options_copy") else { return sys::RMW_RET_ERROR };
         copy(&source.discovery_options, allocator, &mut target.discovery_options)
     }
 }
@@ -132,7 +131,7 @@ pub unsafe fn free_discovery(options: &mut rmw_init_options_t) -> rmw_ret_t {
     const _: Fini = sys::rmw_discovery_options_fini;
     // SAFETY: the line above checks the signature. The caller guarantees that the options own their parts.
     unsafe {
-        let Some(fini) = function::<Fini>(c"rmw_discovery_options_fini") else { return sys::RMW_RET_ERROR };
+        let Some(fini) = find_function::<Fini>(c"rmw_discovery_options_fini") else { return sys::RMW_RET_ERROR };
         fini(&mut options.discovery_options)
     }
 }

@@ -1,4 +1,4 @@
-//! rmw/rmw.h: callbacks instead of waiting.
+//! rmw/rmw.h: callbacks for new messages, requests and responses, which event-driven executors use instead of waits.
 
 use std::ffi::c_void;
 use std::sync::Arc;
@@ -53,8 +53,8 @@ impl UserData {
 
 /// Wraps a C callback in a Rust closure; `None` for NULL.
 ///
-/// In an exit that has interrupted a call, the thread of the callbacks may wait for that call for ever. So no callback
-/// is called any more, and none has to be cleared.
+/// `check_may_destroy` fails once a signal handler has called `exit` in the middle of a call of the plugin. The
+/// callback thread could then block forever on that call. So callbacks are no longer invoked, set or cleared.
 pub(super) fn callback_of(
     callback: sys::rmw_event_callback_t,
     user_data: In<'_, c_void>,

@@ -70,12 +70,13 @@ fn create(
     let types = endpoints::service_type(type_support)?;
     qos::for_service(&mut profile);
     let qos = qos::resolve(&profile)?;
-    let made = node.node.get().and_then(|node| Client::new(&node, name, endpoints::service_info(&types), qos));
-    let gid = to_gid(made.as_ref().map_or(Gid::default(), |client| client.gid()));
-    let (client, profile, name) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(name)?);
-    let made = ClientData { client, profile, gid, types, name }.expose();
-    trace::client_init(made, gid_in(&gid.data));
-    Ok(made)
+    let created = node.node.get().and_then(|node| Client::new(&node, name, endpoints::service_info(&types), qos));
+    let gid = to_gid(created.as_ref().map_or(Gid::default(), |client| client.gid()));
+    // After a shutdown this still succeeds, with a client that does nothing.
+    let client = node.node.add_new_sibling(created)?;
+    let handle = ClientData { client, profile: qos::to_profile(&qos), gid, types, name: names::to_c(name)? }.expose();
+    trace::client_init(handle, gid_in(&gid.data));
+    Ok(handle)
 }
 
 fn destroy(node: InOut<sys::rmw_node_t>, client: InOut<sys::rmw_client_t>) -> Result<(), Failure> {
@@ -86,7 +87,7 @@ fn destroy(node: InOut<sys::rmw_node_t>, client: InOut<sys::rmw_client_t>) -> Re
 
 /// A sequence number for a request that is dropped because its context was shut down. The number is unique, because
 /// client libraries find pending requests by their numbers.
-fn number_of_dropped() -> i64 {
+fn sequence_for_dropped_request() -> i64 {
     // These numbers start so high that they cannot collide with those of sent requests.
     static NEXT: AtomicI64 = AtomicI64::new(1 << 62);
     NEXT.fetch_add(1, Ordering::Relaxed)
@@ -98,7 +99,7 @@ fn send_request(client: In<sys::rmw_client_t>, request: In<c_void>, sequence: In
     let message = Traced(Typed::new(&data.types.request.plan, request)?, traced);
     sequence.pointer()?;
     sequence.write(match data.client.get().and_then(|client| client.send(&message)) {
-        Err(Error::ShutDown) => number_of_dropped(),
+        Err(Error::ShutDown) => sequence_for_dropped_request(),
         sent => sent?,
     })
 }

@@ -1,4 +1,5 @@
-//! rmw/rmw.h: what publishers, subscriptions, services and clients have in common: options, types and GIDs.
+//! Helpers that the entry points of publishers, subscriptions, services and clients share: checks of options,
+//! conversions of types and GIDs, and `rmw_compare_gids_equal`.
 
 use std::sync::Arc;
 
@@ -20,8 +21,8 @@ exports! {
     ) -> sys::rmw_ret_t = compare_gids;
 }
 
-/// Fails if the options of the function `name` require a unique network flow, which shared memory does not have. Warns
-/// if they ask for one optionally, or have a `payload`: settings for a particular middleware.
+/// Checks the options that were passed to the C function `name`. Shared memory has no network flows, so a required
+/// unique flow is an error, and an optional one a warning. An RMW-specific `payload` is ignored with a warning.
 pub(super) fn check_options(
     name: &str,
     topic: &str,
@@ -78,15 +79,14 @@ pub(super) fn service_info(service: &ServiceType) -> TypeInfo {
     TypeInfo { name: service.name.clone(), hash: service.hash, fixed_size: None, loanable_size: None }
 }
 
-/// The key fields of a type, if it has any. They are described in the domain first, so that a bridge which finds an
-/// endpoint of the type also finds its keys.
+/// Returns the key fields of a type, if it has any, and publishes their description in the domain. Call this before
+/// creating the endpoint, so that a bridge which discovers the endpoint also finds its keys.
 pub fn described_keys(node: &Node, message: &MessageType) -> shoal_rmw::Result<Option<KeyFields>> {
     let Some(keys) = message.key_fields() else { return Ok(None) };
     node.context().describe_keys(&keys)?;
     Ok(Some(keys))
 }
 
-/// Converts a GID to its C struct.
 pub(super) fn to_gid(gid: Gid) -> sys::rmw_gid_t {
     sys::rmw_gid_t { implementation_identifier: IDENTIFIER.as_ptr(), data: stored_gid(gid) }
 }

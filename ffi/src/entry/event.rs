@@ -1,8 +1,8 @@
 //! rmw/event.h and rmw/events_statuses: events of publishers and subscriptions.
 //!
 //! An event is a view of a publisher or subscription, which rcl keeps as long as the event. `data` points to the Rust
-//! value behind that publisher or subscription, and the event type determines which of the two it is. So finalizing an
-//! event frees nothing.
+//! value behind that publisher or subscription, and the event type determines which of the two it is. An event owns no
+//! memory, so finalizing it frees nothing.
 
 use std::ffi::c_void;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::sys;
 exports! {
     /// Whether the plugin has events of a type.
     fn rmw_event_type_is_supported(rmw_event_type: sys::rmw_event_type_t) -> bool
-        = |event_type| Ok(of_publisher(event_type).or(of_subscription(event_type)).is_some());
+        = |event_type| Ok(publisher_kind(event_type).or(subscription_kind(event_type)).is_some());
     /// Initializes an event of a publisher.
     fn rmw_publisher_event_init(
         rmw_event: *mut sys::rmw_event_t,
@@ -43,7 +43,7 @@ exports! {
     ) -> sys::rmw_ret_t = set_callback;
 }
 
-fn of_publisher(event_type: sys::rmw_event_type_t) -> Option<EventKind> {
+fn publisher_kind(event_type: sys::rmw_event_type_t) -> Option<EventKind> {
     match event_type {
         sys::RMW_EVENT_OFFERED_DEADLINE_MISSED => Some(EventKind::DeadlineMissed),
         sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE => Some(EventKind::IncompatibleQos),
@@ -54,7 +54,7 @@ fn of_publisher(event_type: sys::rmw_event_type_t) -> Option<EventKind> {
     }
 }
 
-fn of_subscription(event_type: sys::rmw_event_type_t) -> Option<EventKind> {
+fn subscription_kind(event_type: sys::rmw_event_type_t) -> Option<EventKind> {
     match event_type {
         sys::RMW_EVENT_REQUESTED_DEADLINE_MISSED => Some(EventKind::DeadlineMissed),
         sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE => Some(EventKind::IncompatibleQos),
@@ -73,14 +73,14 @@ fn init_publisher_event(
 ) -> Result<(), Failure> {
     event.pointer()?;
     let data: &PublisherData = publisher.handle()?;
-    let kind = of_publisher(event_type).ok_or_else(|| refuse("rmw_publisher_event_init"))?;
-    // From now on, other processes wake this process when the event occurs.
+    let kind = publisher_kind(event_type).ok_or_else(|| refuse("rmw_publisher_event_init"))?;
+    // The first call of `event` registers interest, so that other processes wake this one when the event occurs.
     if let Ok(publisher) = data.publisher.get() {
-        for kind in watched_with(kind) {
+        for kind in kinds_to_watch(kind) {
             publisher.event(kind);
         }
     }
-    expose(event, std::ptr::from_ref(data).cast(), event_type)
+    init(event, std::ptr::from_ref(data).cast(), event_type)
 }
 
 fn init_subscription_event(
@@ -90,38 +90,37 @@ fn init_subscription_event(
 ) -> Result<(), Failure> {
     event.pointer()?;
     let data: &SubscriptionData = subscription.handle()?;
-    let kind = of_subscription(event_type).ok_or_else(|| refuse("rmw_subscription_event_init"))?;
+    let kind = subscription_kind(event_type).ok_or_else(|| refuse("rmw_subscription_event_init"))?;
     if let Ok(subscription) = data.subscription.get() {
-        for kind in watched_with(kind) {
+        for kind in kinds_to_watch(kind) {
             subscription.event(kind);
         }
     }
-    expose(event, std::ptr::from_ref(data).cast(), event_type)
+    init(event, std::ptr::from_ref(data).cast(), event_type)
 }
 
 /// The kinds of events to watch for a client library that asks for `kind`. Client libraries watch for incompatible QoS
 /// and types by default, but those of Humble know only the first. Watching both lets a Humble node log a changed type.
-fn watched_with(kind: EventKind) -> impl Iterator<Item = EventKind> {
+fn kinds_to_watch(kind: EventKind) -> impl Iterator<Item = EventKind> {
     let types = (IS_HUMBLE && kind == EventKind::IncompatibleQos).then_some(EventKind::IncompatibleType);
     std::iter::once(kind).chain(types)
 }
 
-fn expose(event: InOut<sys::rmw_event_t>, of: *const c_void, event_type: sys::rmw_event_type_t) -> Result<(), Failure> {
-    event.write(sys::rmw_event_t { implementation_identifier: IDENTIFIER.as_ptr(), data: of.cast_mut(), event_type })
+fn init(event: InOut<sys::rmw_event_t>, data: *const c_void, event_type: sys::rmw_event_type_t) -> Result<(), Failure> {
+    event.write(sys::rmw_event_t { implementation_identifier: IDENTIFIER.as_ptr(), data: data.cast_mut(), event_type })
 }
 
 /// An event, with its publisher or subscription kept alive during a call.
-enum Held {
+enum OwnedEvent {
     OfPublisher(Arc<Publisher>, EventKind),
     OfSubscription(Arc<Subscription>, EventKind),
 }
 
-impl Held {
-    /// The event of the held publisher or subscription.
+impl OwnedEvent {
     fn event(&self) -> Event<'_> {
         match self {
-            Held::OfPublisher(publisher, kind) => publisher.event(*kind),
-            Held::OfSubscription(subscription, kind) => subscription.event(*kind),
+            OwnedEvent::OfPublisher(publisher, kind) => publisher.event(*kind),
+            OwnedEvent::OfSubscription(subscription, kind) => subscription.event(*kind),
         }
     }
 }
@@ -141,12 +140,12 @@ impl<'a> Source<'a> {
         if event.data.is_null() {
             return Err(was_finalized(name));
         }
-        if let Some(kind) = of_publisher(event.event_type) {
+        if let Some(kind) = publisher_kind(event.event_type) {
             // SAFETY: this implementation initialized the event, so `init_publisher_event` wrote both fields. rcl
             // finalizes events before their publisher.
             return Ok(Source::Publisher(unsafe { &*event.data.cast_const().cast() }, kind));
         }
-        let kind = of_subscription(event.event_type).ok_or_else(|| has_unknown_type(event, name))?;
+        let kind = subscription_kind(event.event_type).ok_or_else(|| has_unknown_type(event, name))?;
         // SAFETY: `init_subscription_event` wrote both fields. rcl finalizes events before their subscription.
         Ok(Source::Subscription(unsafe { &*event.data.cast_const().cast() }, kind))
     }
@@ -162,11 +161,11 @@ fn has_unknown_type(event: &sys::rmw_event_t, name: &str) -> Failure {
     Failure::invalid(format!("{name} has the unknown event type {}; initialize it before using it", event.event_type))
 }
 
-/// The event of a C struct, which is checked as by [`Source::of`].
-fn event_of(event: &sys::rmw_event_t, name: &str) -> Result<Held, Failure> {
+/// Validates a C event with [`Source::of`], and takes a reference to its endpoint.
+fn resolve_event(event: &sys::rmw_event_t, name: &str) -> Result<OwnedEvent, Failure> {
     Ok(match Source::of(event, name)? {
-        Source::Publisher(data, kind) => Held::OfPublisher(data.publisher.get()?, kind),
-        Source::Subscription(data, kind) => Held::OfSubscription(data.subscription.get()?, kind),
+        Source::Publisher(data, kind) => OwnedEvent::OfPublisher(data.publisher.get()?, kind),
+        Source::Subscription(data, kind) => OwnedEvent::OfSubscription(data.subscription.get()?, kind),
     })
 }
 
@@ -174,11 +173,11 @@ fn take(event: In<sys::rmw_event_t>, info: InOut<c_void>, taken: InOut<bool>) ->
     info.pointer()?;
     taken.write(false)?;
     let event_type = event.get()?.event_type;
-    let status = match event_of(event.get()?, event.name()) {
+    let status = match resolve_event(event.get()?, event.name()) {
         // Client libraries take each event that a wait has reported, also after a shutdown, and then need a status. So
         // report a status without changes instead of an error.
         Err(failure) if failure.is_after_shutdown() => unchanged_status(event_type),
-        held => held?.event().take()?,
+        owned => owned?.event().take()?,
     };
     write_status(status, event_type, info)?;
     taken.write(true)
@@ -206,14 +205,14 @@ fn write_status(status: Status, event_type: sys::rmw_event_type_t, info: InOut<c
         }),
         Status::IncompatibleQos(Totals { total, change }, policy) => {
             info.cast().write(sys::rmw_qos_incompatible_event_status_t {
-                total_count: int(total),
-                total_count_change: int(change),
+                total_count: saturating_i32(total),
+                total_count_change: saturating_i32(change),
                 last_policy_kind: policy.map_or(sys::RMW_QOS_POLICY_INVALID, policy_kind),
             })
         }
         Status::Liveliness(now) => info.cast().write(sys::rmw_liveliness_changed_status_t {
-            alive_count: int(now.alive),
-            not_alive_count: int(now.not_alive),
+            alive_count: saturating_i32(now.alive),
+            not_alive_count: saturating_i32(now.not_alive),
             alive_count_change: now.alive_change as i32,
             not_alive_count_change: now.not_alive_change as i32,
         }),
@@ -224,14 +223,14 @@ fn write_status(status: Status, event_type: sys::rmw_event_type_t, info: InOut<c
             }),
             // All other statuses have only two counts, and the same layout as this struct.
             _ => info.cast().write(sys::rmw_requested_deadline_missed_status_t {
-                total_count: int(total),
-                total_count_change: int(change),
+                total_count: saturating_i32(total),
+                total_count_change: saturating_i32(change),
             }),
         },
     }
 }
 
-fn int(count: u64) -> i32 {
+fn saturating_i32(count: u64) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX)
 }
 
@@ -240,7 +239,7 @@ fn policy_kind(policy: PolicyKind) -> sys::rmw_qos_policy_kind_t {
         PolicyKind::Reliability => sys::RMW_QOS_POLICY_RELIABILITY,
         PolicyKind::Durability => sys::RMW_QOS_POLICY_DURABILITY,
         PolicyKind::Deadline => sys::RMW_QOS_POLICY_DEADLINE,
-        // DDS has one policy for both, and rclcpp has no name for a policy of the lease.
+        // In DDS the lease duration is part of the liveliness policy, and rclcpp has no name for it as a separate one.
         PolicyKind::Liveliness | PolicyKind::LivelinessLeaseDuration => sys::RMW_QOS_POLICY_LIVELINESS,
     }
 }
@@ -250,8 +249,8 @@ fn set_callback(
     callback: sys::rmw_event_callback_t,
     user_data: In<c_void>,
 ) -> Result<(), Failure> {
-    let held = event_of(event.shared().get()?, event.shared().name())?;
-    Ok(held.event().on_new(callback_of(callback, user_data)?)?)
+    let owned = resolve_event(event.shared().get()?, event.shared().name())?;
+    Ok(owned.event().on_new(callback_of(callback, user_data)?)?)
 }
 
 /// Checks that these status structs have the same layout, because `write_status` writes them all as one type.

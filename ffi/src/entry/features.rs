@@ -63,9 +63,10 @@ fn set_log_severity(severity: sys::rmw_log_severity_t) -> Result<(), Failure> {
         sys::RMW_LOG_SEVERITY_ERROR,
         sys::RMW_LOG_SEVERITY_FATAL,
     ];
-    let level = c_int::try_from(severity).ok().filter(|_| known.contains(&severity));
-    let level =
-        level.ok_or_else(|| Failure::invalid(format!("severity {severity} is unknown; use one of {known:?}")))?;
+    let level = match c_int::try_from(severity) {
+        Ok(level) if known.contains(&severity) => level,
+        _ => return Err(Failure::invalid(format!("severity {severity} is unknown; use one of {known:?}"))),
+    };
     // SAFETY: a string literal; rcutils keeps a copy.
     let code = unsafe { sys::rcutils_logging_set_logger_level(c"rmw_shoal".as_ptr(), level) };
     match code {

@@ -128,15 +128,15 @@ fn list_nodes(
     for array in [Some(names), Some(namespaces), enclaves].into_iter().flatten() {
         check_empty(array)?;
     }
-    let own = node.node.get()?;
-    let context = own.context();
+    let live_node = node.node.get()?;
+    let context = live_node.context();
     let nodes = graph::node_names(context)?;
-    let named = enclaves.map(|array| (array, nodes.iter().map(|node| node.enclave(context)).collect::<Vec<_>>()));
+    let extra = enclaves.map(|array| (array, nodes.iter().map(|node| node.enclave(context)).collect::<Vec<_>>()));
     let mut columns = vec![
         (names, nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>()),
         (namespaces, nodes.iter().map(|node| node.namespace.as_str()).collect()),
     ];
-    if let Some((array, enclaves)) = &named {
+    if let Some((array, enclaves)) = &extra {
         columns.push((*array, enclaves.iter().map(String::as_str).collect()));
     }
     write_columns(&columns)
@@ -150,7 +150,7 @@ fn write_columns(columns: &[(InOut<sys::rcutils_string_array_t>, Vec<&str>)]) ->
             Ok(built) => array.write(built)?,
             Err(failure) => {
                 for (written, _) in &columns[..index] {
-                    take_back(*written);
+                    finalize_array(*written);
                 }
                 return Err(failure);
             }
@@ -159,7 +159,7 @@ fn write_columns(columns: &[(InOut<sys::rcutils_string_array_t>, Vec<&str>)]) ->
     Ok(())
 }
 
-fn take_back(array: InOut<sys::rcutils_string_array_t>) {
+fn finalize_array(array: InOut<sys::rcutils_string_array_t>) {
     if let Ok(written) = array.pointer() {
         // SAFETY: `string_array` has just initialized the array, so finalizing cannot fail. The array is
         // zero-initialized afterwards.
@@ -198,13 +198,13 @@ struct NodeQuery<'call> {
     out: InOut<'call, sys::rmw_names_and_types_t>,
 }
 
-fn query_node(asked: NodeQuery<'_>, kind: Kind) -> Result<(), Failure> {
-    let node = asked.node.handle()?;
-    let memory = allocator(asked.allocator)?;
-    let (name, namespace) = (names::node_name(asked.name)?, names::namespace(asked.namespace)?);
-    check_no_names(asked.out)?;
+fn query_node(query: NodeQuery<'_>, kind: Kind) -> Result<(), Failure> {
+    let node = query.node.handle()?;
+    let memory = allocator(query.allocator)?;
+    let (name, namespace) = (names::node_name(query.name)?, names::namespace(query.namespace)?);
+    check_no_names(query.out)?;
     let found = graph::by_node(node.node.get()?.context(), name, namespace, kind)?;
-    asked.out.write(names_and_types(&found, &memory)?)
+    query.out.write(names_and_types(&found, &memory)?)
 }
 
 fn count_of(node: In<sys::rmw_node_t>, name: In<c_char>, out: InOut<usize>, kind: Kind) -> Result<(), Failure> {
@@ -226,11 +226,12 @@ fn query_endpoints(
     let node = node.handle()?;
     let memory = allocator(memory)?;
     let topic = topic.text()?;
-    let held = out.shared().get()?;
-    if held.size != 0 || !held.info_array.is_null() {
-        return Err(not_empty(out.shared().name(), held.size));
+    let given = out.shared().get()?;
+    if given.size != 0 || !given.info_array.is_null() {
+        return Err(not_empty(out.shared().name(), given.size));
     }
     let mut endpoints = graph::endpoints(node.node.get()?.context(), kind, topic)?;
+    // A workaround for rosbag2, which needs to see other queue depths (see `programs/recorders.rs`).
     node.recorder.on_graph_query(topic, kind, &mut endpoints);
     out.write(endpoint_array(&endpoints, memory)?)
 }

@@ -42,9 +42,9 @@ fn query(
     let node = node.handle()?;
     let memory = allocator(memory)?;
     let service = service.text()?;
-    let held = out.shared().get()?;
-    if held.size != 0 || !held.info_array.is_null() {
-        return Err(not_empty(out.shared().name(), held.size));
+    let given = out.shared().get()?;
+    if given.size != 0 || !given.info_array.is_null() {
+        return Err(not_empty(out.shared().name(), given.size));
     }
     out.write(array(&graph::endpoints(node.node.get()?.context(), kind, service)?, &memory)?)
 }
@@ -118,16 +118,19 @@ fn zeroed<T>(count: usize, memory: &Allocator) -> Result<*mut T, Failure> {
         return Ok(std::ptr::null_mut());
     }
     // SAFETY: the functions of a valid allocator, with its own state.
-    let made = memory.zero_allocate.map(|allocate| unsafe { allocate(count, size_of::<T>(), memory.state) });
-    match made {
-        Some(made) if !made.is_null() => Ok(made.cast()),
+    let pointer = memory.zero_allocate.map(|allocate| unsafe { allocate(count, size_of::<T>(), memory.state) });
+    match pointer {
+        Some(pointer) if !pointer.is_null() => Ok(pointer.cast()),
         _ => Err(Failure::bad_alloc(format!("no memory for {count} descriptions of an endpoint"))),
     }
 }
 
-fn free<T>(made: *const T, memory: &Allocator) {
-    if let Some(deallocate) = memory.deallocate.filter(|_| !made.is_null()) {
+fn free<T>(pointer: *const T, memory: &Allocator) {
+    if pointer.is_null() {
+        return;
+    }
+    if let Some(deallocate) = memory.deallocate {
         // SAFETY: this allocator has allocated the memory, and no other pointer to it is in use.
-        unsafe { deallocate(made.cast_mut().cast(), memory.state) };
+        unsafe { deallocate(pointer.cast_mut().cast(), memory.state) };
     }
 }

@@ -1,4 +1,7 @@
-//! rmw/init.h: contexts.
+//! rmw/init.h: initializes, shuts down and finalizes contexts.
+//!
+//! `rmw_shutdown` may run in a signal handler or on a signal thread while other threads use the context. So it normally
+//! only stops calls and waits, and the entities are destroyed later, by `rmw_context_fini` or at exit.
 
 use shoal_rmw::{describe_process, ignored, Context, ContextOptions, Deadline};
 
@@ -30,7 +33,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     log::install_logger();
     trace::prepare();
     fork::prepare_for_forks();
-    // Search for the Python interpreter now: the search takes a lock, and a shutdown must not take one.
+    // Search for the Python interpreter now: the search takes a lock, which `shutdown` must not do in a signal handler.
     rclpy::is_python_thread();
     describe_process(distribution::NAME, find_type);
     let joined = Context::new(context_options(options, domain_id)?)?;
@@ -83,18 +86,22 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
+    // Action servers get a grace period to finish their requests (`programs/rclcpp.rs`). Waits return a little later
+    // still, so that this thread can complete the client library's shutdown first (`programs/signal_thread.rs`).
     let grace = data.entities.grace.left(Deadline::now());
     let end_of_waits = data.shutdown.begin(grace);
     let context = data.context()?;
     context.shutdown_ending_waits_at(end_of_waits)?;
     if rclpy::holds_interpreter_lock() {
-        // This is no signal handler. rclpy finalizes a context late, and a worker of `multiprocessing` never does.
+        // Python code is calling, so this is not a signal handler, and cleaning up is safe. Do it now, because rclpy
+        // finalizes a context late, and a worker of `multiprocessing` never does.
         exit::on_python_shutdown();
         context.log_losses();
         data.entities.end_if_without_nodes();
     }
-    // Action servers finish their current requests meanwhile. rcl marks its context invalid when this returns.
+    // Sleep through the grace period, because rcl invalidates its context as soon as this function returns.
     std::thread::sleep(data.entities.grace.left(Deadline::now()));
+    // Other processes wait for the end of a stream, work queue or journal, so destroy such endpoints right away.
     if context.has_awaited_endpoints() {
         data.end();
     }
@@ -106,13 +113,13 @@ fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
         return Err(Failure::invalid("context was not shut down; call rmw_shutdown on it first"));
     }
     signal_handler::check_may_destroy()?;
-    let mut held = context.read()?;
+    let mut old = context.read()?;
     // SAFETY: the identifier comes from a struct of the RMW API.
-    unsafe { check_ours(held.identifier(), "context") }?;
+    unsafe { check_ours(old.identifier(), "context") }?;
     // SAFETY: the C function only returns a struct by value.
     context.write(unsafe { sys::rmw_get_zero_initialized_context() })?;
     // SAFETY: this implementation initialized the context, so the pointer comes from `into_impl`. The C struct no
     // longer has the pointer.
-    unsafe { ContextData::from_impl(held.data()) }.end();
-    release(&mut held.options)
+    unsafe { ContextData::from_impl(old.data()) }.end();
+    release(&mut old.options)
 }

@@ -64,14 +64,14 @@ fn check_unused(target: InOut<sys::rmw_init_options_t>) -> Result<(), Failure> {
 pub(super) fn check<'call>(
     options: In<'call, sys::rmw_init_options_t>,
 ) -> Result<&'call sys::rmw_init_options_t, Failure> {
-    let held = options.get()?;
-    if held.implementation_identifier.is_null() {
+    let given = options.get()?;
+    if given.implementation_identifier.is_null() {
         let name = options.name();
         return Err(Failure::invalid(format!("{name} is zero-initialized; call rmw_init_options_init on it first")));
     }
     // SAFETY: the identifier comes from a struct of the RMW API.
-    unsafe { check_ours(held.implementation_identifier, options.name()) }?;
-    Ok(held)
+    unsafe { check_ours(given.implementation_identifier, options.name()) }?;
+    Ok(given)
 }
 
 fn copy(source: In<sys::rmw_init_options_t>, target: InOut<sys::rmw_init_options_t>) -> Result<(), Failure> {
@@ -104,7 +104,7 @@ pub(super) fn duplicate(source: &sys::rmw_init_options_t) -> Result<sys::rmw_ini
 }
 
 /// # Safety
-/// `source` is initialized, the three parts of `copy` are zero, and `allocator` is valid.
+/// `source` is initialized, `copy` has zeros for discovery, security and enclave, and `allocator` is valid.
 unsafe fn copy_parts(
     source: &sys::rmw_init_options_t,
     copy: &mut sys::rmw_init_options_t,

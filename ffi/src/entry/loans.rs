@@ -1,4 +1,7 @@
-//! rmw/rmw.h: loaned messages.
+//! rmw/rmw.h: loaned messages, which the user writes or reads directly in shared memory.
+//!
+//! Only types whose memory layout equals their CDR can be loaned. After a shutdown, a publisher lends heap memory
+//! instead, so that the program does not fail before it notices the shutdown. Such messages are never sent.
 
 use std::ffi::c_void;
 use std::ptr::null;
@@ -141,16 +144,17 @@ fn publish(
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     check_loanable(&data.message)?;
-    let at = message.pointer()?.cast();
+    let address = message.pointer()?.cast();
     let stamped = |stamp| trace::publish(publisher, message.shared(), stamp);
-    match data.publisher.get().and_then(|sender| sender.publish_loan_stamped(at, &stamped)) {
-        Err(error) if !data.loans_after_shutdown.take_back(at) => Err(error.into()),
+    // Publishing a heap loan from after the shutdown only frees it, and counts as a success.
+    match data.publisher.get().and_then(|sender| sender.publish_loan_stamped(address, &stamped)) {
+        Err(error) if !data.loans_after_shutdown.take_back(address) => Err(error.into()),
         _ => Ok(()),
     }
 }
 
 /// Makes a private copy of a sample that cannot be lent from shared memory.
-fn copied(message: &MessageType, sample: Incoming) -> shoal_rmw::Result<Box<[u64]>> {
+fn private_copy(message: &MessageType, sample: Incoming) -> shoal_rmw::Result<Box<[u64]>> {
     let mut words = vec![0_u64; message.size_of.div_ceil(8)].into_boxed_slice();
     // SAFETY: the memory is large enough and aligned. The type has no pointers, so all zeros are a valid message.
     let target = unsafe { Target::from_raw(&message.plan, words.as_mut_ptr().cast()) };
@@ -168,12 +172,12 @@ fn take_loan(
     let message = &data.message;
     taken.write(false)?;
     let in_place = message.plan.readable_in_place();
-    let loan = data.subscription.get()?.take_loan(in_place, &mut |sample| copied(message, sample))?;
-    let (at, info) = loan.unzip();
-    if let Some(at) = at {
-        out.write(at.cast_mut().cast())?;
+    let loan = data.subscription.get()?.take_loan(in_place, &mut |sample| private_copy(message, sample))?;
+    let (address, info) = loan.unzip();
+    if let Some(address) = address {
+        out.write(address.cast_mut().cast())?;
     }
-    trace::take(subscription, at.map_or(null(), <*const u8>::cast), info.as_ref());
+    trace::take(subscription, address.map_or(null(), <*const u8>::cast), info.as_ref());
     Ok(info)
 }
 

@@ -42,6 +42,7 @@ fn destroy(node: InOut<sys::rmw_node_t>) -> Result<(), Failure> {
     if let Some(node) = data.node.end() {
         let is_shut_down = node.context().is_shut_down() && !node.context().is_forked();
         node.leave();
+        // The process may exit without finalizing its context, so destroy the other entities with the last node.
         if is_shut_down {
             data.node.owner().end_if_without_nodes();
         }

@@ -1,4 +1,5 @@
-//! rmw/rmw.h: publishing.
+//! rmw/rmw.h: publishing. A message is serialized into shared memory, unless the user has already written its array
+//! there (`shoal_publisher_lend_array`). Then only the other fields are serialized, around that array.
 
 use std::ffi::c_void;
 
@@ -33,9 +34,10 @@ fn publish(
 ) -> Result<(), Failure> {
     if let Some(arrays) = in_place::arrays(message.pointer_or_null().cast()) {
         let sender = publisher.handle()?.publisher.get()?;
-        let own = arrays.loan().and_then(|(loan, array)| Some((loan, loan.lent_by(&sender)?, array)));
-        if let Some(own) = own {
-            return publish_lent(publisher, &sender, message, own);
+        // Zero-copy needs an array that this very publisher has lent, and has not sent yet.
+        let own_loan = arrays.loan().and_then(|(loan, array)| Some((loan, loan.lent_by(&sender)?, array)));
+        if let Some(own_loan) = own_loan {
+            return publish_lent(publisher, &sender, message, own_loan);
         }
     }
     publish_copy(publisher, message)
@@ -68,11 +70,12 @@ fn publish_lent(
     let data = publisher.handle()?;
     let typed = Typed::new(&data.message.plan, message)?;
     let traced = |stamp| trace::publish(publisher, message, stamp);
-    let (size, around) = typed.around(array)?;
-    let written = match around {
-        Some(around) => {
-            data.margins.record(around);
-            typed.write_around(size, around, loan)?
+    let (size, other_fields) = typed.around(array)?;
+    let written = match other_fields {
+        Some(other_fields) => {
+            // Remember the sizes of the other fields, so that the next loan leaves enough room for them.
+            data.margins.record(other_fields);
+            typed.write_around(size, other_fields, loan)?
         }
         None => None,
     };

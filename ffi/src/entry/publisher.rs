@@ -55,14 +55,14 @@ fn create(
 ) -> Result<*mut sys::rmw_publisher_t, Failure> {
     let context = node.get()?.context;
     let node = node.handle()?;
-    let type_support_at = type_support.pointer()?;
+    let type_support_pointer = type_support.pointer()?;
     let (profile, options) = (*profile.get()?, *options.get()?);
     let topic = names::endpoint(topic, &profile)?;
     let flow = options.require_unique_network_flow_endpoints;
     endpoints::check_options("rmw_create_publisher", topic, flow, options.rmw_specific_publisher_payload)?;
     let message = endpoints::message_type(type_support)?;
     let qos = resolve_qos(node, topic, profile)?;
-    let made = node.node.get().and_then(|node| {
+    let created = node.node.get().and_then(|node| {
         let keys = endpoints::described_keys(&node, &message)?;
         let publisher = Publisher::new(&node, topic, endpoints::message_info(&message), qos)?;
         if let Some(keys) = keys {
@@ -70,12 +70,13 @@ fn create(
         }
         Ok(publisher)
     });
-    let gid = to_gid(made.as_ref().map_or(Gid::default(), |publisher| publisher.gid()));
-    // A journal in the configuration file changes the durability.
-    let profile = qos::to_profile(made.as_ref().map_or(&qos, |publisher| publisher.qos()));
-    let (publisher, topic) = (node.node.add_new_sibling(made)?, names::to_c(topic)?);
-    let type_support = type_support_at;
-    let made = PublisherData {
+    let gid = to_gid(created.as_ref().map_or(Gid::default(), |publisher| publisher.gid()));
+    // Report the publisher's own QoS: its durability changes if the configuration file gives it a journal.
+    let profile = qos::to_profile(created.as_ref().map_or(&qos, |publisher| publisher.qos()));
+    // After a shutdown this still succeeds, with a publisher that does nothing.
+    let publisher = node.node.add_new_sibling(created)?;
+    let topic = names::to_c(topic)?;
+    let data = PublisherData {
         publisher,
         devices: message.plan.has_buffers().then(Default::default),
         profile,
@@ -83,13 +84,13 @@ fn create(
         loans_after_shutdown: Default::default(),
         margins: Default::default(),
         message,
-        type_support,
+        type_support: type_support_pointer,
         context,
         topic,
     };
-    let made = made.expose(options);
-    trace::publisher_init(made, gid_in(&gid.data));
-    Ok(made)
+    let handle = data.expose(options);
+    trace::publisher_init(handle, gid_in(&gid.data));
+    Ok(handle)
 }
 
 fn resolve_qos(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
@@ -124,7 +125,7 @@ fn assert_liveliness(publisher: In<sys::rmw_publisher_t>) -> Result<(), Failure>
 }
 
 fn wait_for_all_acked(publisher: In<sys::rmw_publisher_t>, timeout: sys::rmw_time_t) -> Result<(), Failure> {
-    let outcome = publisher.handle()?.publisher.get()?.wait_for_arrival(super::wait::finite(timeout))?;
+    let outcome = publisher.handle()?.publisher.get()?.wait_for_arrival(super::wait::finite_duration(timeout))?;
     if outcome != Outcome::Ready {
         return Err(Failure::timed_out());
     }

@@ -1,4 +1,5 @@
-//! rmw/rmw.h: serialization without an endpoint.
+//! rmw/rmw.h: serialization without an endpoint. No endpoint keeps the compiled type alive here, so these functions
+//! call `MessageType::keep`, which caches it until the process exits.
 
 use std::ffi::{c_char, c_void};
 

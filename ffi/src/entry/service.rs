@@ -48,7 +48,6 @@ exports! {
     ) -> sys::rmw_ret_t = actual_qos;
 }
 
-/// Converts the info of a request or response to its C struct.
 pub(super) fn to_info(info: &ServiceInfo) -> sys::rmw_service_info_t {
     sys::rmw_service_info_t {
         source_timestamp: info.source_timestamp,
@@ -70,11 +69,13 @@ fn create(
     let types = endpoints::service_type(type_support)?;
     qos::for_service(&mut profile);
     let qos = qos::resolve(&profile)?;
-    let made = node.node.get().and_then(|node| Service::new(&node, name, endpoints::service_info(&types), qos));
+    let created = node.node.get().and_then(|node| Service::new(&node, name, endpoints::service_info(&types), qos));
+    // Two workarounds: rosbag2 is recognized by one of its services, and a shutdown gives rclcpp's action servers a
+    // grace period to finish the requests that they have taken.
     node.recorder.on_service(&types.name);
     let has_grace = Grace::covers(name, &types);
-    let (service, profile, name) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(name)?);
-    Ok(ServiceData { service, profile, types, name, has_grace }.expose())
+    let service = node.node.add_new_sibling(created)?;
+    Ok(ServiceData { service, profile: qos::to_profile(&qos), types, name: names::to_c(name)?, has_grace }.expose())
 }
 
 fn destroy(node: InOut<sys::rmw_node_t>, service: InOut<sys::rmw_service_t>) -> Result<(), Failure> {

@@ -74,29 +74,36 @@ fn create(
     let filter = condition.as_ref().map(|condition| condition.compile(&message)).transpose()?;
     let info = endpoints::message_info(&message);
     let mut devices = None;
-    let mut queue = qos;
-    let expects_all = node.recorder.on_subscribe(topic, &mut queue);
-    let made = node.node.get().and_then(|node| {
+    let mut queue_qos = qos;
+    // A workaround for recorders, which may get another queue than they asked for (see `programs/recorders.rs`).
+    let expects_all = node.recorder.on_subscribe(topic, &mut queue_qos);
+    let created = node.node.get().and_then(|node| {
         endpoints::described_keys(&node, &message)?;
+        // The receiver of device buffers must announce itself under the GID before the subscription joins.
         let reserved = ReservedGid::new(&node);
         devices = Receiver::new(node.context(), reserved.gid(), topic, &message, backends, filter.clone());
-        let own = SubscriptionOptions {
+        let rust_options = SubscriptionOptions {
             ignore_local_publications: options.ignore_local_publications,
             filter,
             reserved: Some(reserved),
             expects_all,
         };
-        Subscription::new(&node, topic, info, queue, own)
+        Subscription::new(&node, topic, info, queue_qos, rust_options)
     });
-    if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
-        subscription.set_array_use(ArrayUse::Copied);
+    // For the tools: this type could be taken zero-copy, but is copied so far.
+    if let Ok(subscription) = &created {
+        if message.has_numbers() {
+            subscription.set_array_use(ArrayUse::Copied);
+        }
     }
-    let gid = made.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
-    let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, actual_profile(qos), names::to_c(topic)?);
+    let gid = created.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
+    let subscription = node.node.add_new_sibling(created)?;
+    let topic = names::to_c(topic)?;
     let condition = Mutex::new(condition);
-    let made = SubscriptionData { subscription, devices, profile, message, condition, topic }.expose(kept(options));
-    trace::subscription_init(made, gid);
-    Ok(made)
+    let data = SubscriptionData { subscription, devices, profile: actual_profile(qos), message, condition, topic };
+    let handle = data.expose(stored_options(options));
+    trace::subscription_init(handle, gid);
+    Ok(handle)
 }
 
 /// The content filter in the options. `None` if there is none, or if its expression is empty.
@@ -111,7 +118,7 @@ fn condition(options: &sys::rmw_subscription_options_t) -> Result<Option<Conditi
 
 /// The options to store in the handle. The content filter is left out, because the caller owns its memory;
 /// `rmw_subscription_get_content_filter` returns the filter.
-fn kept(options: sys::rmw_subscription_options_t) -> sys::rmw_subscription_options_t {
+fn stored_options(options: sys::rmw_subscription_options_t) -> sys::rmw_subscription_options_t {
     sys::rmw_subscription_options_t { content_filter_options: std::ptr::null_mut(), ..options }
 }
 
@@ -119,13 +126,15 @@ fn resolve_qos(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t
     if qos::wants_best_available(&profile) {
         qos::for_subscription(&mut profile, &endpoints::profiles_of(node, Kind::Publisher, topic)?);
     }
-    // On Fast DDS such a subscription is best effort, so it matches every publisher.
+    // With Fast DDS, the system default means best effort, which matches every publisher. Here it means reliable, so
+    // the subscription is made lenient: it also matches best-effort publishers.
     let is_lenient = profile.reliability == sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT;
     Ok(node.overridden(Kind::Subscription, topic, Qos { is_lenient, ..qos::resolve(&profile)? }))
 }
 
-/// rclcpp's intra-process communication matches by this profile, and drops what the middleware delivers from its own
-/// process. So the profile names the weakest reliability that the subscription accepts.
+/// The profile to report to the user, in which a lenient subscription is best effort. rclcpp matches endpoints of one
+/// process by this profile, and drops what the middleware delivers between them. If the profile said reliable, messages
+/// of a best-effort publisher in the same process would arrive on neither path.
 fn actual_profile(mut qos: Qos) -> sys::rmw_qos_profile_t {
     if qos.is_lenient {
         qos.reliability = Reliability::BestEffort;

@@ -26,7 +26,7 @@ exports! {
         message_info: *mut sys::rmw_message_info_t,
         allocation: *mut sys::rmw_subscription_allocation_t,
     ) -> sys::rmw_ret_t = take_with_info;
-    /// Takes at most `count` messages that have arrived.
+    /// Takes up to `count` messages, without waiting.
     fn rmw_take_sequence(
         subscription: *const sys::rmw_subscription_t,
         count: usize,
@@ -54,7 +54,6 @@ exports! {
 
 type Allocation<'call> = InOut<'call, sys::rmw_subscription_allocation_t>;
 
-/// Converts a message info to its C struct.
 fn to_info(info: &MessageInfo) -> sys::rmw_message_info_t {
     sys::rmw_message_info_t {
         source_timestamp: info.source_timestamp,
@@ -95,16 +94,17 @@ pub(super) fn take_in_place(
     data: &SubscriptionData,
     target: &Target<'_>,
 ) -> Result<Option<MessageInfo>, Failure> {
-    let mut stayed = false;
-    let holder: Holder =
-        &mut |incoming, held| target.fill_in_place(&data.message, incoming, held).map(|any| stayed = any);
+    let mut is_zero_copy = false;
+    let holder: Holder = &mut |incoming, held| {
+        target.fill_in_place(&data.message, incoming, held).map(|left_in_place| is_zero_copy = left_in_place)
+    };
     let receiver = data.subscription.get()?;
     let taken = match &data.devices {
         None => receiver.take_held(in_place::MIN_ARRAY_BYTES, holder),
         Some(devices) => devices.take_bytes(&receiver, Some(in_place::MIN_ARRAY_BYTES), holder),
     }?;
     if taken.is_some() {
-        receiver.set_array_use(if stayed { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
+        receiver.set_array_use(if is_zero_copy { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
     }
     trace::take(subscription, target.address(), taken.as_ref());
     Ok(taken)
@@ -144,8 +144,8 @@ pub(super) fn report(
     taken: InOut<bool>,
     info: Option<InOut<sys::rmw_message_info_t>>,
 ) -> Result<(), Failure> {
-    if let (Some(known), Some(out)) = (&outcome, info) {
-        out.write(to_info(known))?;
+    if let (Some(found), Some(out)) = (&outcome, info) {
+        out.write(to_info(found))?;
     }
     taken.write(outcome.is_some())
 }
@@ -219,14 +219,14 @@ fn take_sequence(
     let (messages_at, infos_at) = (message_sequence.data, info_sequence.data);
     // SAFETY: both sequences are initialized with at least `count` entries. The entries of the first are messages of
     // the subscription's type, which this call may write.
-    let number = unsafe { fill_sequence(subscription, data, count, messages_at, infos_at) }?;
-    if number > 0 {
-        message_sequence.size = number;
-        info_sequence.size = number;
+    let taken_count = unsafe { fill_sequence(subscription, data, count, messages_at, infos_at) }?;
+    if taken_count > 0 {
+        message_sequence.size = taken_count;
+        info_sequence.size = taken_count;
         messages.write(message_sequence)?;
         infos.write(info_sequence)?;
     }
-    taken.write(number)
+    taken.write(taken_count)
 }
 
 fn check_room(count: usize, capacity: usize, name: &str) -> Result<(), Failure> {
@@ -239,6 +239,8 @@ fn check_room(count: usize, capacity: usize, name: &str) -> Result<(), Failure> 
     }
 }
 
+/// Takes up to `count` messages, and returns how many were taken.
+///
 /// # Safety
 /// `messages` points to `count` messages of the subscription's type, and `infos` to `count` infos.
 unsafe fn fill_sequence(
@@ -253,8 +255,8 @@ unsafe fn fill_sequence(
         let (message, info) = unsafe { (*messages.add(index), infos.add(index)) };
         // SAFETY: NULL, or a message of the subscription's type.
         let target = unsafe { Target::from_raw(&data.message.plan, message) }?;
-        let known = match take_typed(subscription, data, &target) {
-            Ok(Some(known)) => known,
+        let found = match take_typed(subscription, data, &target) {
+            Ok(Some(found)) => found,
             Ok(None) => return Ok(index),
             // The earlier messages of the sequence are already taken, so the call must succeed to deliver them.
             Err(failure) if index > 0 => {
@@ -264,7 +266,7 @@ unsafe fn fill_sequence(
             Err(failure) => return Err(failure),
         };
         // SAFETY: `info` points to an entry of the caller's sequence, which this call may write.
-        unsafe { info.write(to_info(&known)) };
+        unsafe { info.write(to_info(&found)) };
     }
     Ok(count)
 }

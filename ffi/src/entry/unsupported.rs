@@ -1,5 +1,5 @@
 //! The calls that the plugin refuses with `RMW_RET_UNSUPPORTED`. `refusals.txt` is the only list of them and of their
-//! reasons. The plugin's tests provoke each refusal of the list, and the coverage check of the C programs reads it,
+//! reasons. The plugin's tests trigger each refusal in the list, and the coverage check of the C programs reads it,
 //! too.
 //!
 //! The functions here refuse every call. Those for dynamic messages (whose type is only known at run time) and for

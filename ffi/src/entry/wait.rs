@@ -38,7 +38,7 @@ exports! {
 }
 
 fn create_guard(context: InOut<sys::rmw_context_t>) -> Result<*mut sys::rmw_guard_condition_t, Failure> {
-    // Creating a guard condition also works after a shutdown, as `rmw_create_wait_set` does.
+    // This also works after a shutdown, for the same reason as `create_wait_set`.
     Ok(GuardConditionData::create(&context.shared().initialized()?.context()?, context.pointer()?))
 }
 
@@ -60,8 +60,8 @@ fn create_wait_set(
     context: InOut<sys::rmw_context_t>,
     _max_conditions: usize,
 ) -> Result<*mut sys::rmw_wait_set_t, Failure> {
-    // This also works after a shutdown, until the context has ended, because a signal handler may shut the context down
-    // just before a thread waits.
+    // This also works after a shutdown, until the context is finalized, because a signal handler may shut the context
+    // down just before a thread waits.
     Ok(WaitSetData::expose(&context.shared().initialized()?.context()?))
 }
 
@@ -81,13 +81,15 @@ fn wait(
 ) -> Result<(), Failure> {
     let set = wait_set.handle()?;
     let arrays = &Arrays::new(subscriptions, guards, services, clients, events)?;
-    let is_like_listener = arrays.has_only_guards() && duration(timeout).is_none();
-    if is_like_listener {
+    // rclcpp's graph listener waits for guard conditions only, without a timeout, and aborts the process if the wait
+    // times out. So an interruption of its wait is reported as a success.
+    let may_be_graph_listener = arrays.has_only_guards() && duration(timeout).is_none();
+    if may_be_graph_listener {
         set.listener.on_wait(|| arrays.has_graph_guard());
     }
     match wait_in(InterruptMode::Once, set, arrays, timeout)? {
         Outcome::Ready => Ok(()),
-        Outcome::Interrupted if is_like_listener && set.listener.is_likely() => Ok(()),
+        Outcome::Interrupted if may_be_graph_listener && set.listener.is_likely() => Ok(()),
         // No entry is ready. shoal_wait_outcome() reports why the wait ended.
         Outcome::TimedOut
         | Outcome::Interrupted
@@ -99,6 +101,7 @@ fn wait(
 }
 
 thread_local! {
+    /// The entries of this thread's last waits, so that a wait need not validate and poll unchanged entries again.
     static CACHE: RefCell<WaitCache> = RefCell::default();
 }
 
@@ -132,6 +135,7 @@ fn wait_with(
     arrays.add_to(&mut wait)?;
     let outcome = wait.wait(timeout)?;
     arrays.keep_only(wait.ready());
+    // For rclpy: return only after the call that triggered a guard condition has returned.
     if set.outlasts_triggers {
         wait.outlast_triggers();
     }
@@ -141,11 +145,11 @@ fn wait_with(
 
 /// Converts a timeout. `None` means no timeout: the argument is NULL, or does not fit into 63 bits of nanoseconds.
 pub(super) fn duration(timeout: In<sys::rmw_time_t>) -> Option<Duration> {
-    finite(*timeout.get_or_null()?)
+    finite_duration(*timeout.get_or_null()?)
 }
 
 /// `None`: the time does not fit into 63 bits of nanoseconds.
-pub(super) fn finite(time: sys::rmw_time_t) -> Option<Duration> {
+pub(super) fn finite_duration(time: sys::rmw_time_t) -> Option<Duration> {
     let nanoseconds = time.sec.checked_mul(1_000_000_000)?.checked_add(time.nsec)?;
     (nanoseconds < i64::MAX as u64).then(|| Duration::from_nanos(nanoseconds))
 }

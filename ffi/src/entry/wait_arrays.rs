@@ -1,4 +1,7 @@
-//! The five arrays of `rmw_wait`.
+//! The five arrays of `rmw_wait`: passes their entries to a wait, and afterwards sets those that are not ready to NULL.
+//!
+//! A wait caches its entries by *key*, which is normally the entry's address. Only an entry that is not in the cache is
+//! dereferenced, to get its `Anchor`: the part of a handle through which a wait reaches the entity.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -14,7 +17,7 @@ use crate::sys;
 /// The `data` pointer of a handle, or a pointer to an event.
 type Entry = Cell<*mut c_void>;
 
-/// All arrays of a wait. The position of an entry counts through the arrays, in this order.
+/// All arrays of a wait. The *position* of an entry is its index in the concatenation of the arrays, in this order.
 pub(super) struct Arrays<'call> {
     subscriptions: &'call [Entry],
     services: &'call [Entry],
@@ -57,7 +60,7 @@ impl<'call> Arrays<'call> {
         self.guards.iter().filter_map(condition).any(|condition| condition.is_graph())
     }
 
-    /// The first context of an endpoint or of a user's guard condition that was not shut down.
+    /// The first context that is still running, among those of the endpoints and the user's guard conditions.
     #[cold]
     pub(super) fn running_context(&self) -> Option<Arc<Context>> {
         let of_subscription =
@@ -72,8 +75,8 @@ impl<'call> Arrays<'call> {
             .find(|context| !context.is_shut_down())
     }
 
-    /// Sets the entries of a wait, and checks those that its cache does not know. The wait reads no handle later,
-    /// because another thread may destroy it.
+    /// Passes the entries to a wait, which calls the closures for those that it has not cached. The wait reads no
+    /// handle after this, because another thread may destroy it.
     #[inline(always)]
     pub(super) fn add_to(&self, wait: &mut CachedWait<'_>) -> Result<(), Failure> {
         let Arrays { subscriptions, services, clients, guards, events } = *self;
@@ -98,7 +101,7 @@ impl<'call> Arrays<'call> {
         Ok(())
     }
 
-    /// Sets all entries to NULL, except those at the `ready` positions, which ascend.
+    /// Sets all entries to NULL, except those at the `ready` positions, which are sorted.
     #[inline(always)]
     pub(super) fn keep_only(&self, mut ready: &[usize]) {
         let WaitCounts { readers, guards, events } = self.counts();
@@ -107,6 +110,7 @@ impl<'call> Arrays<'call> {
         }
         let mut position = 0;
         for mut rest in [self.subscriptions, self.services, self.clients, self.guards, self.events] {
+            // `rest` starts at `position`, and `gap` entries that are not ready precede the next ready one.
             while let Some(gap) = ready.first().map(|next| next - position).filter(|gap| *gap < rest.len()) {
                 clear(&rest[..gap]);
                 rest = &rest[gap + 1..];

@@ -11,9 +11,8 @@ pub const IDENTIFIER: &CStr = c"rmw_shoal";
 /// A C struct with the identifier of the implementation that made it, and a pointer to a private Rust value.
 ///
 /// # Safety
-/// When the identifier is that of this implementation, `data` is NULL, or a box of `Data` that [`expose`] gave away.
+/// When the identifier is that of this implementation, `data` is NULL, or a box of `Data` that [`expose`] has leaked.
 pub unsafe trait Handle: Sized {
-    /// The type of the private value.
     type Data;
 
     /// The name of this kind of handle in error messages.
@@ -22,7 +21,6 @@ pub unsafe trait Handle: Sized {
     /// The identifier of the RMW implementation that created the handle.
     fn identifier(&self) -> *const c_char;
 
-    /// The pointer to the private value.
     fn data(&self) -> *mut c_void;
 }
 
@@ -47,8 +45,8 @@ macro_rules! handle {
 }
 pub(super) use handle;
 
-/// `RMW_RET_INCORRECT_RMW_IMPLEMENTATION` unless this implementation made the struct with this identifier. The text is
-/// compared, too, because a process may have loaded two copies of the plugin.
+/// Fails with `RMW_RET_INCORRECT_RMW_IMPLEMENTATION` unless the identifier is that of rmw_shoal. If the pointers
+/// differ, the strings are compared, because a process may have loaded two copies of the plugin.
 ///
 /// # Safety
 /// `identifier` is NULL or a C string. The RMW API demands that of the identifier in each of its structs.

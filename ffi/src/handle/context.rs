@@ -1,4 +1,5 @@
-//! `rmw_context_t`.
+//! The Rust value behind a `rmw_context_t`. A context is first *shut down*, after which its calls do nothing, and later
+//! *ended*, which destroys its entities.
 
 use std::ffi::c_void;
 use std::sync::{Arc, Weak};
@@ -15,16 +16,13 @@ use crate::sys;
 pub struct ContextData {
     /// This process's membership in a domain. `entities` owns it.
     context: Weak<Context>,
-    /// The entities that were created in this context.
     pub entities: Arc<Entities>,
-    /// The thread and the time of the context's shutdown.
     pub shutdown: Shutdown,
 }
 
 handle!(sys::rmw_context_t => ContextData, impl_, "context");
 
 impl ContextData {
-    /// A context without entities.
     pub fn new(context: Arc<Context>) -> Arc<ContextData> {
         let weak = Arc::downgrade(&context);
         Arc::new(ContextData { context: weak, entities: Entities::new(context), shutdown: Shutdown::default() })

@@ -19,24 +19,18 @@ use crate::typesupport::{MessageType, ServiceType};
 
 /// The Rust value that the `data` field of a `rmw_publisher_t` points to.
 pub struct PublisherData {
-    /// The publisher, which its context owns.
     pub publisher: Entity<Publisher>,
-    /// Only for a type that can have buffers on devices. It is dropped after the publisher has ended.
+    /// Only for a type that can have buffers on devices. Declared after `publisher`, so that it is dropped after it.
     pub devices: Option<Sender>,
-    /// The actual QoS profile of the publisher.
     pub profile: sys::rmw_qos_profile_t,
-    /// The GID of the publisher.
     pub gid: sys::rmw_gid_t,
-    /// Heap memory for the messages that the user borrows after the context was shut down. They are never sent.
     pub loans_after_shutdown: LoansAfterShutdown,
     /// For zero-copy publishing: how many serialized bytes came before and after the array in the last message whose
     /// array the user wrote directly into shared memory.
     pub margins: Margins,
-    /// The type of the publisher's messages.
     pub message: Arc<MessageType>,
     /// The type support with which the publisher was created. The pointer is only compared, never dereferenced.
     pub type_support: *const sys::rosidl_message_type_support_t,
-    /// The context in which the publisher was created.
     pub context: *mut sys::rmw_context_t,
     /// The topic, which `rmw_publisher_t` points to.
     pub topic: CString,
@@ -79,13 +73,10 @@ impl LoansAfterShutdown {
 
 /// The Rust value that the `data` field of a `rmw_subscription_t` points to.
 pub struct SubscriptionData {
-    /// The subscription, which its context owns.
     pub subscription: Entity<Subscription>,
     /// Only for a subscription that accepts buffers on devices.
     pub devices: Option<Box<Receiver>>,
-    /// The actual QoS profile of the subscription.
     pub profile: sys::rmw_qos_profile_t,
-    /// The type of the subscription's messages.
     pub message: Arc<MessageType>,
     /// The content filter as the user gave it, if any. A thread that changes the filter holds this lock.
     pub condition: Mutex<Option<Condition>>,
@@ -115,11 +106,8 @@ impl SubscriptionData {
 
 /// The Rust value that the `data` field of a `rmw_service_t` points to.
 pub struct ServiceData {
-    /// The service, which its context owns.
     pub service: Entity<Service>,
-    /// The actual QoS profile of the service.
     pub profile: sys::rmw_qos_profile_t,
-    /// The types of the requests and responses.
     pub types: Arc<ServiceType>,
     /// The service name, which `rmw_service_t` points to.
     pub name: CString,
@@ -143,13 +131,9 @@ impl ServiceData {
 
 /// The Rust value that the `data` field of a `rmw_client_t` points to.
 pub struct ClientData {
-    /// The client, which its context owns.
     pub client: Entity<Client>,
-    /// The actual QoS profile of the client.
     pub profile: sys::rmw_qos_profile_t,
-    /// The GID of the client.
     pub gid: sys::rmw_gid_t,
-    /// The types of the requests and responses.
     pub types: Arc<ServiceType>,
     /// The service name, which `rmw_client_t` points to.
     pub name: CString,

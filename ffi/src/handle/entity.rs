@@ -1,8 +1,8 @@
 //! The entities behind the handles: nodes, publishers, subscriptions, services, clients and streams.
 //!
-//! The context owns these entities. So an entity ends when its handle is destroyed or when its context is finalized,
-//! whichever comes first. Wait sets and users' guard conditions are different: executors keep them from one context to
-//! the next.
+//! The context owns these entities. An entity *ends* (is dropped) when its handle is destroyed or when its context is
+//! finalized, whichever comes first. Wait sets and users' guard conditions outlive a context, because executors reuse
+//! them.
 //!
 //! Client libraries finalize a context while they still have handles of it. rclpy, for example, never destroys one
 //! service of each node. The plugin still frees the descriptors, mappings and shared memory of these entities. Later
@@ -21,19 +21,18 @@ use crate::programs::rclcpp::Grace;
 
 /// An entity that a context can own.
 pub trait ContextOwned: Any + Send + Sync {
-    /// Whether the entity must outlive its context. That is so when the user still has a message on loan from it, and
-    /// when another thread is in one of its callbacks. Waiting for that callback could deadlock: it may need a lock of
-    /// the thread that finalizes the context, such as that of the Python interpreter.
+    /// Whether the entity must outlive a contexts context. That is so when the user still has a message on loan from
+    /// it, and when another thread is in one of its callbacks. Waiting for that callback could deadlock: it may need a
+    /// lock of the thread that finalizes the context, such as that of the Python interpreter.
     fn is_in_use(&self) -> bool {
         false
     }
 
-    /// Whether this is a node.
     fn is_node(&self) -> bool {
         false
     }
 
-    /// The received messages that the user has on loan from it.
+    /// The received messages that the user has on loan from this entity.
     fn loans_in_shared_memory(&self) -> Vec<SharedBytes> {
         Vec::new()
     }
@@ -78,14 +77,12 @@ pub struct Entities {
 }
 
 impl Entities {
-    /// Creates the entities of a new context. The first is the context itself, which therefore ends with the last of
-    /// them.
+    /// The context itself is stored as the first entity, so it lives until the entities end.
     pub fn new(context: Arc<Context>) -> Arc<Entities> {
         let first: (usize, Arc<dyn ContextOwned>) = (Arc::as_ptr(&context).addr(), context);
         Arc::new(Entities { by_address: ForkSafe::new(BTreeMap::from([first])), grace: Grace::new() })
     }
 
-    /// Adds an entity.
     pub fn add<T: ContextOwned>(self: &Arc<Self>, entity: Arc<T>) -> Entity<T> {
         let added = Entity::new(Arc::downgrade(&entity), self);
         self.by_address.lock().insert(added.address(), entity);
@@ -125,7 +122,7 @@ impl Entities {
 pub struct Entity<T: ContextOwned> {
     entity: Weak<T>,
     owner: Arc<Entities>,
-    /// Lets waits skip the entity while it is idle, and reach it later.
+    /// What a wait caches of the entity, so that it can skip an idle entity without reading its handle.
     pub anchor: Anchor,
 }
 
@@ -146,11 +143,11 @@ impl<T: ContextOwned> Entity<T> {
     /// Takes the entity away from its context. `None` when the context was finalized.
     pub fn end(&self) -> Option<Arc<T>> {
         let entity = self.entity.upgrade();
-        drop(self.forget());
+        drop(self.remove_from_owner());
         entity
     }
 
-    fn forget(&self) -> Option<Arc<dyn ContextOwned>> {
+    fn remove_from_owner(&self) -> Option<Arc<dyn ContextOwned>> {
         self.owner.by_address.lock().remove(&self.address())
     }
 
@@ -163,15 +160,14 @@ impl<T: ContextOwned> Entity<T> {
     /// programs keep creating entities until they notice the shutdown.
     ///
     /// # Errors
-    /// The error of `made`, unless it is [`Error::ShutDown`].
-    pub fn add_new_sibling<U: ContextOwned>(&self, made: Result<Arc<U>>) -> Result<Entity<U>> {
-        match made {
+    /// The error of `created`, unless it is [`Error::ShutDown`].
+    pub fn add_new_sibling<U: ContextOwned>(&self, created: Result<Arc<U>>) -> Result<Entity<U>> {
+        match created {
             Err(Error::ShutDown) => Ok(Entity::new(Weak::new(), &self.owner)),
-            made => Ok(self.add_sibling(made?)),
+            created => Ok(self.add_sibling(created?)),
         }
     }
 
-    /// The entities of the same context.
     pub fn owner(&self) -> &Arc<Entities> {
         &self.owner
     }
@@ -184,7 +180,7 @@ impl<T: ContextOwned> Entity<T> {
 
 impl<T: ContextOwned> Drop for Entity<T> {
     fn drop(&mut self) {
-        // `forget` returns the entity, so it ends after the lock was released.
-        drop(self.forget());
+        // `remove_from_owner` returns the entity, so it ends after the lock was released.
+        drop(self.remove_from_owner());
     }
 }

@@ -17,7 +17,6 @@ pub struct StreamData {
     /// The handle of the guard condition that is set while there is credit. It is dropped first, because it uses the
     /// stream.
     credit: OwnedGuard,
-    /// The stream, which its context owns.
     pub stream: Entity<Stream>,
 }
 
@@ -32,10 +31,8 @@ impl StreamData {
     ) -> *mut sys::shoal_stream_t {
         let credit = OwnedGuard::new(stream.credit(), publisher.owner(), Owner::Stream, context);
         let stream = publisher.add_sibling(Arc::new(stream));
-        expose::<sys::shoal_stream_t>(StreamData { credit, stream }, |private, _| sys::shoal_stream_t {
-            implementation_identifier: IDENTIFIER.as_ptr(),
-            data: private,
-        })
+        let value = StreamData { credit, stream };
+        expose(value, |data, _| sys::shoal_stream_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
     }
 
     /// The handle of the credit's guard condition, which is valid as long as the stream.
@@ -46,19 +43,14 @@ impl StreamData {
 
 /// The Rust value behind the C handle of an interrupt guard, which lets signals end the waits of this process.
 pub struct InterruptData {
-    /// Catches the signals of the guard.
     pub interrupt: Interrupt,
 }
 
 handle!(sys::shoal_interrupt_guard_t => InterruptData, data, "interrupt guard");
 
 impl InterruptData {
-    /// Returns a C handle that owns this value.
     pub fn expose(self) -> *mut sys::shoal_interrupt_guard_t {
-        expose::<sys::shoal_interrupt_guard_t>(self, |private, _| sys::shoal_interrupt_guard_t {
-            implementation_identifier: IDENTIFIER.as_ptr(),
-            data: private,
-        })
+        expose(self, |data, _| sys::shoal_interrupt_guard_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
     }
 }
 
@@ -68,7 +60,6 @@ pub struct RecorderData(pub Mutex<Recorder>);
 handle!(sys::shoal_recorder_t => RecorderData, data, "recorder");
 
 impl RecorderData {
-    /// Returns a C handle that owns this recorder.
     pub fn expose(self) -> *mut sys::shoal_recorder_t {
         expose(self, |data, _| sys::shoal_recorder_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
     }
@@ -80,7 +71,6 @@ pub struct FollowerData(pub Mutex<TailReader>);
 handle!(sys::shoal_follower_t => FollowerData, data, "follower");
 
 impl FollowerData {
-    /// Returns a C handle that owns this follower.
     pub fn expose(self) -> *mut sys::shoal_follower_t {
         expose(self, |data, _| sys::shoal_follower_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
     }

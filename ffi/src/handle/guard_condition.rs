@@ -1,4 +1,4 @@
-//! `rmw_guard_condition_t`.
+//! The Rust values behind `rmw_guard_condition_t`.
 //!
 //! The memory of a guard condition from `rmw_create_guard_condition` is never freed; the next guard condition reuses
 //! it. The reason is rclpy: its signal thread triggers all guard conditions of a list, while the main thread may be
@@ -18,7 +18,6 @@ use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_guard_condition_t` points to.
 pub struct GuardConditionData {
-    /// Sets the guard condition.
     pub trigger: Arc<Trigger>,
     /// The node or stream that owns and destroys the guard condition. `None` if `rmw_destroy_guard_condition` destroys
     /// it.
@@ -50,7 +49,7 @@ handle!(sys::rmw_guard_condition_t => GuardConditionData, data, "guard condition
 /// The memory of a destroyed guard condition, which the next guard condition reuses.
 struct PooledHandle {
     handle: *mut sys::rmw_guard_condition_t,
-    /// The destroyed condition, which lives on while a wait or a thread's cache has it.
+    /// The destroyed condition, which stays alive while a wait or a thread's wait cache refers to it.
     destroyed: Weak<GuardCondition>,
 }
 
@@ -63,8 +62,8 @@ impl PooledHandle {
         unsafe { &*(*self.handle).data.cast() }
     }
 
-    /// Whether the trigger is unused. A late trigger would set the next guard condition, and a wait would clear it. In
-    /// a forked child neither of them ever ends.
+    /// Whether the memory can be reused. A late trigger in progress would set the new guard condition, and a wait on
+    /// the old one would clear it. In a forked child, such calls of the parent's threads never finish.
     fn is_free(&self) -> bool {
         self.destroyed.strong_count() == 0 && !self.data().trigger.is_firing()
     }
@@ -79,7 +78,6 @@ impl PooledHandle {
 static POOL: ForkSafe<Vec<PooledHandle>> = ForkSafe::new(Vec::new());
 
 impl GuardConditionData {
-    /// Creates a guard condition, and returns its C handle.
     pub fn create(context: &Arc<Context>, outer: *mut sys::rmw_context_t) -> *mut sys::rmw_guard_condition_t {
         let Some(pooled) = PooledHandle::take_free() else {
             let condition = GuardCondition::new(context);
@@ -102,6 +100,7 @@ impl GuardConditionData {
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });
         let pooled = PooledHandle { handle: guard.pointer()?, destroyed };
+        // Wait caches identify entries by address, and this address is about to be reused.
         shoal_rmw::outdate_caches();
         POOL.lock().push(pooled);
         Ok(())
@@ -143,11 +142,11 @@ impl OwnedGuard {
         owner: Owner,
         context: *mut sys::rmw_context_t,
     ) -> OwnedGuard {
-        let (ownership, trigger) = (Ownership::Context(entities.add(guard.clone())), guard.shared_trigger().clone());
+        let ownership = Ownership::Context(entities.add(guard.clone()));
+        let trigger = guard.shared_trigger().clone();
         OwnedGuard(GuardConditionData::expose(ownership, trigger, Some(owner), context))
     }
 
-    /// The C handle of the guard condition.
     pub fn as_ptr(&self) -> *const sys::rmw_guard_condition_t {
         self.0
     }

@@ -1,4 +1,4 @@
-//! `rmw_node_t`.
+//! The Rust value behind a `rmw_node_t`.
 
 use std::ffi::CString;
 use std::sync::Arc;
@@ -13,12 +13,11 @@ use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_node_t` points to.
 pub struct NodeData {
-    /// The node, which its context owns.
     pub node: Entity<Node>,
     name: CString,
     namespace: CString,
     graph_guard: OwnedGuard,
-    /// Whether the node records topics.
+    /// Detects whether the node is a recorder such as rosbag2, which needs a workaround.
     pub recorder: RecorderDetector,
 }
 
@@ -48,7 +47,7 @@ impl NodeData {
 
     /// The QoS profile of a new endpoint, after the overrides of `SHOAL_CONFIG`.
     pub fn overridden(&self, kind: Kind, topic: &str, mut qos: Qos) -> Qos {
-        // After a shutdown, the endpoint does not enter the graph.
+        // If the node is gone after a shutdown, the profile does not matter: the endpoint never enters the graph.
         if let Ok(node) = self.node.get() {
             let (namespace, name) = (self.namespace.to_string_lossy(), self.name.to_string_lossy());
             node.context().override_qos(kind, &format!("{}/{name}", namespace.trim_end_matches('/')), topic, &mut qos);

@@ -1,4 +1,4 @@
-//! `rmw_wait_set_t`.
+//! The Rust value behind a `rmw_wait_set_t`.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
@@ -14,8 +14,8 @@ use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_wait_set_t` points to.
 pub struct WaitSetData {
-    /// Locked by the thread that waits; no thread blocks on it. Weak, so that a wait set which outlives its context
-    /// does not keep that context's memory.
+    /// The waiting thread holds this lock, and a second thread fails instead of blocking. The reference is weak, so
+    /// that a wait set which outlives its context does not keep the context's memory mapped.
     context: TryLock<Weak<Context>>,
     /// The [code](Outcome::code) of the last wait's outcome.
     last: AtomicU32,
@@ -25,14 +25,13 @@ pub struct WaitSetData {
     /// call, while the woken thread frees the list. Only the wait sets of Python threads do this, because the delay
     /// depends on the priority of the triggering thread.
     pub outlasts_triggers: bool,
-    /// Detects rclcpp's graph listener, whose waits an interruption must not end as time-outs.
+    /// Detects rclcpp's graph listener, which aborts if an interrupted wait is reported as a time-out.
     pub listener: GraphListener,
 }
 
 handle!(sys::rmw_wait_set_t => WaitSetData, data, "wait set");
 
 impl WaitSetData {
-    /// Creates a wait set, and returns its C handle.
     pub fn expose(context: &Arc<Context>) -> *mut sys::rmw_wait_set_t {
         let data = WaitSetData {
             context: TryLock::new(Arc::downgrade(context)),
@@ -68,19 +67,19 @@ impl WaitSetData {
 pub struct Waiting<'a>(Locked<'a, Weak<Context>>);
 
 impl Waiting<'_> {
-    /// The context in which to wait. An executor may keep its wait set after its context has ended. So after a shutdown
-    /// the wait set moves to `next`, the context of the entities that it waits for. `None` if that context has ended,
-    /// too.
+    /// The context in which to wait. An executor may keep its wait set from one context to the next. If the wait set's
+    /// context was shut down, it therefore switches to `next`, the running context of the entities that it waits for.
+    /// Without such a context it keeps the old one, or returns `None` if that is gone.
     pub fn context(&mut self, next: impl FnOnce() -> Option<Arc<Context>>) -> Option<Arc<Context>> {
         let own = self.0.upgrade();
         if own.as_ref().is_some_and(|own| !own.is_shut_down()) {
             return own;
         }
-        self.move_on(own, next())
+        self.switch_context(own, next())
     }
 
     #[cold]
-    fn move_on(&mut self, own: Option<Arc<Context>>, next: Option<Arc<Context>>) -> Option<Arc<Context>> {
+    fn switch_context(&mut self, own: Option<Arc<Context>>, next: Option<Arc<Context>>) -> Option<Arc<Context>> {
         let Some(next) = next else { return own };
         *self.0 = Arc::downgrade(&next);
         Some(next)

@@ -9,7 +9,8 @@ use super::by_address::ByAddress;
 use super::loan::ArrayLoan;
 use crate::typesupport::{ArrayPath, MessageType};
 
-/// All values of [`Arrays`], by their own address. In Python, they outlive their C messages.
+/// Every live [`Arrays`], for the fork handler. It is keyed by its own address and not by that of its message, because
+/// in Python it outlives the C message.
 static ALL: ByAddress<Weak<Arrays>> = ByAddress::new();
 
 /// The zero-copy arrays of one message, and the owner of their memory. Dropping this releases the memory.

@@ -1,11 +1,10 @@
-//! A table of values by address, in which threads that use different addresses never wait for each other.
+//! A hash table keyed by address, in which threads that use different addresses never wait for each other.
 //!
-//! Each bucket is a list that only grows, so a search needs no lock. A freed entry is reused for the next address of
-//! its bucket.
+//! Each bucket is a linked list that only grows, so a search needs no lock. Freed entries are reused.
 //!
-//! The addresses are those of messages, and a program changes a message in one thread at a time. So no two threads add
-//! or free the same address at once, and a program that passes a message to another thread synchronizes the two threads
-//! anyway. A mutex protects each value.
+//! Relaxed ordering is enough for the keys. They are addresses of messages, and only one thread at a time may change a
+//! message. Two threads therefore never add or free the same key at once, and a program that hands a message to another
+//! thread synchronizes the two anyway. A mutex protects each value.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::OnceLock;
@@ -52,6 +51,7 @@ impl<T: Default> ByAddress<T> {
     fn search(&self, address: *const u8) -> Option<&Entry<T>> {
         let mut entries = std::iter::successors(self.bucket(address).get(), |entry| entry.next.get());
         let found = entries.find(|entry| entry.address.load(Ordering::Relaxed) == address.addr());
+        // NULL equals `FREE`, and must not match a free entry.
         found.filter(|_| address.addr() != FREE).map(Box::as_ref)
     }
 
@@ -71,8 +71,8 @@ impl<T: Default> ByAddress<T> {
         }
     }
 
-    /// Copies the values of all entries, also of the free ones. Leaves out those that another thread is using, because
-    /// in a forked child that thread may not exist.
+    /// Copies the values of all entries, including the free ones. Skips locked entries instead of waiting, because in a
+    /// forked child the thread that holds the lock does not exist.
     pub(super) fn values(&self) -> Vec<T>
     where
         T: Clone,
@@ -80,7 +80,7 @@ impl<T: Default> ByAddress<T> {
         if !IS_USED.load(Ordering::Relaxed) {
             return Vec::new();
         }
-        // Two such calls would skip each other's entries.
+        // Exclude other calls of this function, whose locks on the entries would make this call skip them.
         let _alone = GROWING.lock();
         let entries = self.0.iter().flat_map(|first| std::iter::successors(first.get(), |entry| entry.next.get()));
         entries.filter_map(|entry| Some(entry.value.try_lock()?.clone())).collect()

@@ -1,8 +1,9 @@
-//! Shared memory in which a publisher's user writes an array before the rest of its message is known.
+//! Shared memory that a publisher lends, so that the user can write an array there before the other fields are known.
 //!
 //! A serialized message is contiguous, and the array is somewhere in its middle. So the publisher leaves room before
-//! and after the array: as much as the other fields needed in the last message, and a margin. The message then begins
-//! as far before the array as its fields need. If there is not enough room, the message is copied once.
+//! and after the array: as much as the other fields needed in the last message, and a margin. At the publish, the other
+//! fields are serialized right next to the array, so the message may start after the start of the loan. If there is not
+//! enough room, the message is copied once.
 
 use std::ops::Range;
 use std::ptr::NonNull;
@@ -17,15 +18,14 @@ const MARGIN: usize = crate::sys::SHOAL_IN_PLACE_MARGIN as usize;
 /// How many bytes of a serialized message come before and after its array.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Around {
-    /// The bytes before the first element.
     pub before: usize,
-    /// The bytes after the last element.
     pub after: usize,
 }
 
 /// The sizes of the other fields in a publisher's last message whose array was written directly into shared memory.
 #[derive(Default)]
 pub struct Margins {
+    /// 1 once a message was recorded.
     known: AtomicUsize,
     before: AtomicUsize,
     after: AtomicUsize,
@@ -51,15 +51,14 @@ impl Margins {
 pub struct ArrayLoan {
     lender: Lender,
     shared_bytes: Option<SharedBytes>,
-    at: NonNull<u8>,
+    start: NonNull<u8>,
     size: usize,
-    before: usize,
+    array_offset: usize,
     /// Whether the array stays readable in its message after the message was sent.
     kept: AtomicBool,
     sent: AtomicBool,
 }
 
-/// The owner of a loan's memory.
 enum Lender {
     /// The memory is shared memory of this publisher, which stays alive until the `ArrayLoan` is dropped.
     Publisher(Arc<Publisher>, LoanedBuffer),
@@ -80,8 +79,8 @@ impl ArrayLoan {
     /// # Errors
     /// There is not enough shared memory.
     pub fn new(publisher: Result<Arc<Publisher>>, bytes: usize, width: usize, around: Around) -> Result<ArrayLoan> {
-        let before = around.before.next_multiple_of(width) + MARGIN;
-        let size = [before, around.after, MARGIN].iter().try_fold(bytes, |sum, part| sum.checked_add(*part));
+        let array_offset = around.before.next_multiple_of(width) + MARGIN;
+        let size = [array_offset, around.after, MARGIN].iter().try_fold(bytes, |sum, part| sum.checked_add(*part));
         let size = size.filter(|size| u32::try_from(*size).is_ok()).ok_or_else(|| {
             Error::InvalidArgument(format!("{bytes} bytes do not fit into a message, which can have {}", u32::MAX))
         })?;
@@ -101,7 +100,7 @@ impl ArrayLoan {
             Lender::Publisher(publisher, lent) => publisher.bytes_of_buffer(*lent).ok(),
             Lender::Heap(_) => None,
         };
-        Ok(ArrayLoan { lender, shared_bytes, at, size, before, kept: false.into(), sent: false.into() })
+        Ok(ArrayLoan { lender, shared_bytes, start: at, size, array_offset, kept: false.into(), sent: false.into() })
     }
 
     /// Keeps the array readable after it was sent.
@@ -118,7 +117,6 @@ impl ArrayLoan {
         Ok(())
     }
 
-    /// Whether [`keep`](Self::keep) was called.
     pub fn is_kept(&self) -> bool {
         self.kept.load(Ordering::Relaxed)
     }
@@ -129,15 +127,14 @@ impl ArrayLoan {
         self.sent.store(true, Ordering::Relaxed);
     }
 
-    /// Whether [`mark_sent`](Self::mark_sent) was called.
     pub fn is_sent(&self) -> bool {
         self.sent.load(Ordering::Relaxed)
     }
 
     /// The address of the array's first element.
     pub fn array(&self) -> *mut u8 {
-        // SAFETY: the loan is longer than `before` bytes.
-        unsafe { self.at.add(self.before) }.as_ptr()
+        // SAFETY: the loan is longer than `array_offset` bytes.
+        unsafe { self.start.add(self.array_offset) }.as_ptr()
     }
 
     /// All bytes of the loan, if they are in shared memory.
@@ -149,7 +146,7 @@ impl ArrayLoan {
     /// message does not fit around the array, or if its offset in the loan does not fit into the 16 bits in which a
     /// sample stores it.
     pub fn part_for(&self, size: usize, before: usize) -> Option<Range<usize>> {
-        let start = self.before.checked_sub(before).filter(|start| u16::try_from(*start).is_ok())?;
+        let start = self.array_offset.checked_sub(before).filter(|start| u16::try_from(*start).is_ok())?;
         (size <= self.size - start).then(|| start..start + size)
     }
 
@@ -159,7 +156,7 @@ impl ArrayLoan {
     /// [`part_for`](Self::part_for) has returned the part, and nothing else uses the memory during 'a.
     pub unsafe fn body<'a>(&self, part: &Range<usize>) -> &'a mut [u8] {
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
-        unsafe { std::slice::from_raw_parts_mut(self.at.as_ptr().add(part.start), part.len()) }
+        unsafe { std::slice::from_raw_parts_mut(self.start.as_ptr().add(part.start), part.len()) }
     }
 
     /// The loan, if this publisher has lent the memory and has not sent it yet.

@@ -1,8 +1,8 @@
 //! The user's zero-copy messages, whose long arrays are in shared memory.
 //!
-//! This module tracks a message by its address, from when the user allows zero-copy takes into it, or it gets such an
-//! array, until it is released. So `rmw_take` and `rmw_publish`, which client libraries call, can recognize a zero-copy
-//! message. For any other message, the check costs a few loads and no lock.
+//! This module tracks a message by its address. Tracking starts when the user allows zero-copy takes into the message,
+//! or when it gets such an array, and stops when it is released. This is how the ordinary `rmw_take` and `rmw_publish`
+//! recognize a zero-copy message. For any other message, the check costs a few loads and no lock.
 //!
 //! The arrays must be taken out of a message before anything else writes to it, because its sequences and vectors would
 //! free or overwrite shared memory. `crate::message::Target` does that for every message that the plugin fills. Start
@@ -21,7 +21,6 @@ pub use loan::{Around, ArrayLoan, Margins};
 /// Arrays of fewer bytes are copied. `shoal.h` documents this limit.
 pub const MIN_ARRAY_BYTES: usize = crate::sys::SHOAL_IN_PLACE_BYTES as usize;
 
-/// The zero-copy state of one message.
 #[derive(Default)]
 struct MessageState {
     /// Whether every take into the message may be zero-copy.
@@ -29,7 +28,6 @@ struct MessageState {
     arrays: Option<Arc<Arrays>>,
 }
 
-/// The state of all tracked messages, by address.
 static MESSAGES: ByAddress<MessageState> = ByAddress::new();
 
 /// Changes the state of a message, and starts to track the message if necessary.

@@ -19,15 +19,15 @@ pub struct GraphListener {
 }
 
 impl GraphListener {
-    /// Call this before each endless wait for guard conditions alone.
+    /// Call this before each wait that has only guard conditions and no timeout.
     pub fn on_wait(&self, has_graph_guard: impl FnOnce() -> bool) {
         if !self.has_watched_graph.load(Ordering::Relaxed) && has_graph_guard() {
             self.has_watched_graph.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Whether such a wait must not time out. A graph listener leaves out the graph while no node has asked for it, so
-    /// its waits may not have had a graph guard condition yet. Then the only sign is that librclcpp is loaded.
+    /// Whether the wait set is probably the listener's. The listener adds a graph guard condition only once a node asks
+    /// for graph events. Until then, the only evidence is that librclcpp is loaded.
     pub fn is_likely(&self) -> bool {
         self.has_watched_graph.load(Ordering::Relaxed) || is_rclcpp_loaded()
     }
@@ -44,9 +44,9 @@ const GRACE_PERIOD: Duration = Duration::from_millis(100);
 /// Time for an action server to finish the request that it is handling at a shutdown. The value is the end of the grace
 /// period of a context's last action request, in ns of CLOCK_MONOTONIC.
 ///
-/// rcl marks its context invalid when `rmw_shutdown` returns. Each step of rcl_action checks whether the context is
-/// valid, and rclcpp_action throws if a step fails. So a request in progress would abort the process, without any call
-/// to the plugin.
+/// rcl marks its context invalid when `rmw_shutdown` returns. Each function of rcl_action checks whether the context is
+/// valid, and rclcpp_action throws if one fails. A request in progress would thus abort the process, with no call that
+/// the plugin could intercept.
 ///
 /// Executors do not notify the plugin when a callback has ended, so a shutdown waits a fixed time after the last
 /// request. No further request can be taken meanwhile, because the context is already shut down.

@@ -1,7 +1,9 @@
-//! Detects whether the calling thread is a Python thread, whose wait sets and type supports need care in all versions
-//! of rclpy, whether it handles a Ctrl-C, and how a worker of `multiprocessing` ends. The callers have the reasons.
+//! Workarounds that need the Python interpreter, if the process has one. All versions of rclpy need them.
 //!
-//! Tests of the last two: `tests/ros/cases/black_box.py`.
+//! Most functions query CPython: whether the calling thread is a Python thread, holds the GIL, or is handling a Ctrl-C.
+//! [`report_failure_of_worker`] also wraps `os._exit`, so that a failed worker of `multiprocessing` is noticed.
+//!
+//! Tests for Ctrl-C and for workers: `tests/ros/cases/black_box.py`.
 
 use std::ffi::{c_int, c_void};
 use std::ptr::{null_mut, NonNull};
@@ -20,10 +22,10 @@ struct Interpreter {
 /// Only a successful lookup is cached, because a program may load the interpreter later.
 static INTERPRETER: OnceLock<Interpreter> = OnceLock::new();
 
-/// A program may link its exceptions in a circle.
+/// Bounds the walk along an exception's `__context__` chain, which may be a cycle.
 const MAX_CHAINED_EXCEPTIONS: usize = 16;
 
-/// The script of [`report_failure_of_worker`].
+/// Makes `os._exit` call the C function at the address `HANDLER` first.
 const WRAP_EXIT: &str = "
 import ctypes, os
 handler = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p)(HANDLER)
@@ -42,8 +44,10 @@ pub fn is_python_thread() -> bool {
     interpreter.is_some_and(|python| !unsafe { (python.thread_state)() }.is_null())
 }
 
-/// Whether Python code makes this call. Python runs its signal handlers between two statements, so such a call
-/// interrupts no other call of its thread. This takes no lock: it knows the interpreter from [`is_python_thread`].
+/// Whether the calling thread holds the GIL. If so, this is not a signal handler that has interrupted another call,
+/// because Python runs its handlers between statements.
+///
+/// This takes no lock. It uses only the cached symbols, and returns false until [`is_python_thread`] has found them.
 pub fn holds_interpreter_lock() -> bool {
     // SAFETY: see `Interpreter`.
     INTERPRETER.get().is_some_and(|python| unsafe { !(python.thread_state)().is_null() && (python.holds_lock)() != 0 })
@@ -85,7 +89,7 @@ pub fn handles_keyboard_interrupt() -> bool {
     }
 }
 
-/// A worker of `multiprocessing` ends with `os._exit`, which runs no exit handler. In such a worker, this makes
+/// A worker of `multiprocessing` exits through `os._exit`, which runs no exit handler. In such a worker, this makes
 /// `os._exit` call `handler` first, unless the status is 0.
 pub fn report_failure_of_worker(handler: extern "C" fn(c_int, *mut c_void)) {
     static IS_WRAPPED: AtomicBool = AtomicBool::new(false);
@@ -99,8 +103,8 @@ pub fn report_failure_of_worker(handler: extern "C" fn(c_int, *mut c_void)) {
     unsafe { std::mem::transmute::<NonNull<c_void>, unsafe extern "C" fn(*const u8) -> c_int>(run)(line.as_ptr()) };
 }
 
-/// Whether Python code of a worker of `multiprocessing` makes this call. This reads the variable behind
-/// `parent_process()`, because Python code that runs here could swallow a Ctrl-C.
+/// Whether the caller is Python code in a worker of `multiprocessing`. This reads the variable behind
+/// `parent_process()` instead of calling it, because Python code that runs here could swallow a pending Ctrl-C.
 fn is_worker() -> bool {
     if !holds_interpreter_lock() {
         return false;

@@ -1,8 +1,10 @@
-//! Recorders that subscribe with the depth that they find in the graph, as rosbag2 0.26.9 and its library do. Fast DDS
-//! shows 0 there, for which they choose KEEP_ALL. With a publisher's true depth they would miss much of a burst.
+//! A workaround for recorders that copy their queue depth from a publisher's QoS in the graph, as rosbag2 0.26.9 and
+//! its library do. Fast DDS reports a depth of 0, for which they choose KEEP_ALL. With the true depth they would miss
+//! much of a burst.
 //!
-//! The plugin shows 0 to the recorder of rosbag2, too. Any other recorder looks like an ordinary node. So if a
-//! node asks for a topic's publishers and then subscribes, the plugin warns once when that subscription skips messages.
+//! The plugin therefore reports a depth of 0 to rosbag2's recorder, too. Other recorders cannot be told from ordinary
+//! nodes. If a node queries a topic's publishers and then subscribes, the plugin only warns, once, when that
+//! subscription skips messages.
 //!
 //! Tests: `tests/ros/cases/other_programs.py`, and the depths in `tests/ros/cases/graph.py`.
 
@@ -18,25 +20,24 @@ use shoal_rmw::{History, Kind, Qos, KEEP_ALL_DEPTH};
 const ROSBAG2_NAME: &CStr = c"rosbag2_recorder";
 const ROSBAG2_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
 
-/// A node forgets the topics that it has asked for beyond this many. A recorder subscribes right after its query.
+/// The set of queried topics is cleared at this size. That is harmless: a recorder subscribes right after its query.
 const MAX_TOPICS: usize = 1024;
 
 /// Detects from its name and its calls whether a node is a recorder.
 pub struct RecorderDetector {
     is_rosbag2: AtomicBool,
-    /// `ros2 topic echo` reads the graph too, but is no recorder.
+    /// Hidden nodes are never treated as recorders: that of `ros2 topic echo` also queries and then subscribes.
     is_hidden: bool,
-    /// The topics whose publishers the node has read.
-    read_topics: Mutex<HashSet<String>>,
+    /// The topics whose publishers the node has queried.
+    queried_topics: Mutex<HashSet<String>>,
 }
 
 impl RecorderDetector {
     pub fn new(node_name: &CStr) -> Self {
         let is_hidden = node_name.to_bytes().starts_with(b"_");
-        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, read_topics: Mutex::default() }
+        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, queried_topics: Mutex::default() }
     }
 
-    /// Records that the node offers a service of this type.
     pub fn on_service(&self, type_name: &str) {
         self.is_rosbag2.fetch_or(type_name == ROSBAG2_SERVICE, Ordering::Relaxed);
     }
@@ -50,23 +51,23 @@ impl RecorderDetector {
             return;
         }
         if kind == Kind::Publisher && !endpoints.is_empty() && !self.is_hidden {
-            let mut read_topics = self.read_topics.lock();
-            if read_topics.len() >= MAX_TOPICS {
-                read_topics.clear();
+            let mut queried_topics = self.queried_topics.lock();
+            if queried_topics.len() >= MAX_TOPICS {
+                queried_topics.clear();
             }
-            read_topics.insert(topic.to_owned());
+            queried_topics.insert(topic.to_owned());
         }
     }
 
     /// Prepares the QoS profile of a new subscription. Returns whether the node seems to expect every message.
     pub fn on_subscribe(&self, topic: &str, qos: &mut Qos) -> bool {
         if self.is_rosbag2.load(Ordering::Relaxed) && qos.history == History::KeepAll {
-            // This queue is as long, but no publisher waits for it.
+            // The queue holds as many samples as with KEEP_ALL, but a full queue does not block the publishers.
             qos.history = History::KeepLast;
             qos.depth = KEEP_ALL_DEPTH;
             return true;
         }
-        // A depth of 1 asks for the newest message.
-        qos.history == History::KeepLast && qos.depth > 1 && self.read_topics.lock().remove(topic)
+        // A subscription of depth 1 wants only the newest message, so skipping is expected.
+        qos.history == History::KeepLast && qos.depth > 1 && self.queried_topics.lock().remove(topic)
     }
 }

@@ -2,7 +2,7 @@
 //! During such an exit, the plugin destroys nothing and calls no callback.
 //!
 //! The interrupted call may hold any lock, also that of `malloc`. A flag for each thread would slow every call down, so
-//! this reads the thread's stack instead.
+//! the exit handler walks the stack instead, and searches for a frame of the plugin below a signal frame.
 
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,7 +38,7 @@ pub fn begin_exit() {
 }
 
 /// Call this before destroying anything. During an `exit` that has interrupted a call, that call never releases its
-/// locks. So the program's static destructors destroy nothing, and another process cleans up, as after a kill.
+/// locks. The program's static destructors must then destroy nothing. Another process cleans up, as after a kill.
 ///
 /// # Errors
 /// [`Error::ShutDown`], which the caller's C function returns as a success.
@@ -62,7 +62,8 @@ extern "C" fn visit(frame: *mut c_void, search: *mut c_void) -> c_int {
     // SAFETY: the unwinder passes one of its frames, and the pointer of `has_interrupted_a_call`.
     let (code, search) = unsafe { (_Unwind_GetIPInfo(frame, &mut is_interrupted), &mut *search.cast::<Search>()) };
     search.has_passed_signal |= is_interrupted != 0;
-    if search.has_passed_signal && library_of(code) == library_of(visit as Visitor as *const c_void) {
+    let plugin_code = visit as Visitor as *const c_void;
+    if search.has_passed_signal && library_of(code) == library_of(plugin_code) {
         search.has_found_call = true;
         return STOP;
     }

@@ -1,12 +1,14 @@
-//! The thread that shuts a context down for others, as the signal threads of rclcpp and rclpy do at Ctrl-C. In all
-//! versions from Humble on, it has more to do after `rmw_shutdown`: rcl marks its context invalid, and the client
-//! library runs its shutdown callbacks and ends its logging. Nothing joins rclcpp's thread unless `main` calls
-//! `rclcpp::shutdown()`.
+//! Gives a client library's signal thread time to finish a shutdown. All versions from Humble on need this.
 //!
-//! Other threads can overtake it. A wait would then time out while `rclcpp::ok()` is true, or `exit` would destroy the
-//! logger that the thread is ending. The plugin cannot detect when the thread is done, so it gets a fixed head start.
+//! At Ctrl-C, rclcpp and rclpy call `rmw_shutdown` on a signal thread, which has more to do afterwards: rcl marks its
+//! context invalid, and the client library runs its shutdown callbacks and shuts its logging down. Nothing joins
+//! rclcpp's thread unless `main` calls `rclcpp::shutdown()`.
 //!
-//! Tests: `ffi/tests/api/shutdown.rs`, and the ends in `tests/ros/cases/black_box.py`.
+//! If other threads ran ahead, a wait would time out while `rclcpp::ok()` is still true, or `exit` would destroy the
+//! logger that the signal thread is using. The plugin cannot detect when that thread is done, so waits and `exit` are
+//! delayed by a fixed head start.
+//!
+//! Tests: `ffi/tests/api/shutdown.rs`, and the exits in `tests/ros/cases/black_box.py`.
 
 use std::fs::{read_dir, DirEntry};
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
@@ -27,11 +29,11 @@ pub struct Shutdown {
 }
 
 impl Shutdown {
-    /// Records that this thread shuts down, and returns from that after `delay`. Returns the end of its head start.
+    /// Records that this thread is in `rmw_shutdown`, which returns after `delay`. Returns the end of the head start.
     pub fn begin(&self, delay: Duration) -> Deadline {
         let end = Deadline::after(delay + HEAD_START);
         self.end.store(end.nanos(), Ordering::Relaxed);
-        // The first thread counts: the main thread of rclpy may follow its signal thread.
+        // Keep the first thread: in rclpy, the main thread may shut down again after the signal thread.
         let _ = self.thread.compare_exchange(0, this_thread(), Ordering::Relaxed, Ordering::Relaxed);
         end
     }
@@ -43,7 +45,8 @@ impl Shutdown {
 
     /// The thread of the shutdown, unless that is the calling thread.
     pub fn other_thread(&self) -> Option<libc::pid_t> {
-        Some(self.thread.load(Ordering::Relaxed)).filter(|thread| ![0, this_thread()].contains(thread))
+        let thread = self.thread.load(Ordering::Relaxed);
+        (thread != 0 && thread != this_thread()).then_some(thread)
     }
 
     /// Call this in `exit`, before static objects are destroyed. Returns the rest of a signal thread's head start, for
@@ -56,8 +59,8 @@ impl Shutdown {
     }
 }
 
-/// Keeps a second Ctrl-C from waking the signal thread amid destroyed static objects. Returns false, and changes
-/// nothing, if SIGINT has its default action: the client library has then joined its thread.
+/// Keeps a second Ctrl-C from waking the signal thread while static objects are being destroyed. Returns false, and
+/// changes nothing, if SIGINT has its default action: then the client library has already joined its signal thread.
 fn ignore_ctrl_c() -> bool {
     // SAFETY: neither call takes a pointer.
     unsafe {
@@ -78,7 +81,7 @@ impl Candidates {
     pub fn list() -> Candidates {
         let id = |entry: std::io::Result<DirEntry>| entry.ok()?.file_name().to_str()?.parse().ok();
         let threads = read_dir("/proc/self/task").ok().map(|entries| entries.filter_map(id).collect::<Vec<_>>());
-        // The `/proc` of another PID namespace has other numbers.
+        // If the list lacks this thread, `/proc` belongs to another PID namespace, and its IDs are useless.
         Candidates(threads.filter(|threads| threads.contains(&this_thread())))
     }
 

@@ -14,7 +14,7 @@ use super::memory::Class;
 use crate::in_place::Arrays;
 
 /// A new Python object, or `None` if a Python exception is set.
-type Made = Option<Owned<'static>>;
+type NewObject = Option<Owned<'static>>;
 
 /// The conversion of one message.
 ///
@@ -22,27 +22,30 @@ type Made = Option<Owned<'static>>;
 /// to a valid part of the C message, as the [`TypeMapping`] (the offsets and types of the fields) describes it.
 pub struct Conversion {
     pub api: &'static Api,
+    /// The Python class that exposes shared memory as a buffer.
     pub memory: Class,
     /// The arrays of the message that are in shared memory.
     pub arrays: Option<Arc<Arrays>>,
-    /// How many of these arrays the conversion has passed. The conversion visits the fields in the same order as the
+    /// How many of these arrays the conversion has visited. The conversion visits the fields in the same order as the
     /// arrays are listed.
     pub visited: Cell<usize>,
 }
 
 impl Conversion {
-    /// If the next zero-copy array is the one in the sequence at `container`, counts it as passed and returns the
+    /// If the next zero-copy array is the one in the sequence at `container`, counts it as visited and returns the
     /// message's zero-copy arrays.
-    fn visit_in_place(&self, container: *const u8) -> Option<&Arc<Arrays>> {
+    fn next_zero_copy_array(&self, container: *const u8) -> Option<&Arc<Arrays>> {
         let arrays = self.arrays.as_ref()?;
-        arrays.borrowed().get(self.visited.get()).filter(|next| next.container() == container)?;
+        if arrays.borrowed().get(self.visited.get())?.container() != container {
+            return None;
+        }
         self.visited.set(self.visited.get() + 1);
         Some(arrays)
     }
 
     /// # Safety
     /// See [`Conversion`].
-    pub unsafe fn message(&self, mapping: &TypeMapping, at: *const u8) -> Made {
+    pub unsafe fn message(&self, mapping: &TypeMapping, at: *const u8) -> NewObject {
         let api = self.api;
         // SAFETY: the thread holds the GIL, and `at` is a valid message. Each field is within its message.
         unsafe {
@@ -60,7 +63,7 @@ impl Conversion {
 
     /// # Safety
     /// See [`Conversion`].
-    unsafe fn field(&self, field: &Field, at: *const u8) -> Made {
+    unsafe fn field(&self, field: &Field, at: *const u8) -> NewObject {
         let api = self.api;
         // SAFETY: the thread holds the GIL, and the container at `at` has the elements that it claims. `arrays` keeps
         // those in shared memory alive.
@@ -68,9 +71,10 @@ impl Conversion {
             let ((first, count), in_place) = match field.shape {
                 Shape::One => return self.element(&field.element, at),
                 Shape::Array(count) => ((at, count), None),
-                Shape::Sequence(access) => (access.elements(at), self.visit_in_place(at)),
+                Shape::Sequence(access) => (access.elements(at), self.next_zero_copy_array(at)),
             };
             let bytes = (count * field.element.size()) as isize;
+            // A Python function makes an array of numbers from a buffer object with their bytes.
             let (function, argument, in_place) = match field.numbers {
                 None => return self.list(&field.element, first, count),
                 Some(Numbers::View(view, argument)) => (view, argument, in_place),
@@ -89,7 +93,7 @@ impl Conversion {
 
     /// # Safety
     /// See [`Conversion`]. There are `count` elements.
-    unsafe fn list(&self, element: &Element, first: *const u8, count: usize) -> Made {
+    unsafe fn list(&self, element: &Element, first: *const u8, count: usize) -> NewObject {
         // SAFETY: the thread holds the GIL, and `first` has `count` elements. The list has `count` slots, and takes
         // ownership of each item.
         unsafe {
@@ -104,14 +108,15 @@ impl Conversion {
 
     /// # Safety
     /// See [`Conversion`].
-    unsafe fn element(&self, element: &Element, at: *const u8) -> Made {
+    unsafe fn element(&self, element: &Element, at: *const u8) -> NewObject {
         let api = self.api;
         // SAFETY: the thread holds the GIL, and `at` is a valid element. A string has as many characters as its `size`.
         unsafe {
             api.own(match *element {
                 Element::Signed(size) => {
-                    let unused = 64 - 8 * size;
-                    (api.PyLong_FromLongLong)(((bits(at, size) << unused) as i64) >> unused)
+                    // Sign-extend to 64 bits.
+                    let unused_bits = 64 - 8 * size;
+                    (api.PyLong_FromLongLong)(((bits(at, size) << unused_bits) as i64) >> unused_bits)
                 }
                 Element::Unsigned(size) => (api.PyLong_FromUnsignedLongLong)(bits(at, size)),
                 Element::Float(4) => (api.PyFloat_FromDouble)(f32::from_bits(bits(at, 4) as u32).into()),

@@ -10,7 +10,6 @@ use super::api::{Api, Object};
 /// to.
 pub struct TypeMapping {
     pub class: Object,
-    /// The size of a C message in bytes.
     pub size: usize,
     pub fields: Vec<Field>,
     /// The names and values of the Python attributes that are not message fields.
@@ -69,7 +68,9 @@ impl Element {
     }
 }
 
-/// Parses the description of a type, which is a nest of Python tuples.
+/// Parses the description of a type, which consists of nested tuples: `(class, fields, constants)`, where a field is
+/// `(name, element, array maker)`. An element is a type letter or another description. The maker has the contents of
+/// [`Numbers`], or is empty.
 pub struct DescriptionParser<'a>(&'a Api);
 
 impl<'a> DescriptionParser<'a> {

@@ -1,9 +1,9 @@
 //! Zero-copy messages for rclpy.
 //!
 //! rclpy takes a message through three C functions of its type: one creates a C message, one converts it to a Python
-//! object, and one destroys it. `python/shoal` derives a type that uses the functions of this module. These functions
-//! are not written in Python. The CPU caches are cold when the next camera image arrives, so Python code would cost
-//! several times as much as the take. Start at [`in_place`](fn@in_place), which creates the functions of a type.
+//! object, and one destroys it. `python/shoal` derives a type that uses the functions of this module. They are written
+//! in Rust because the CPU caches are cold when the next camera image arrives, and Python code would then cost several
+//! times as much as the take. Start at [`in_place`](fn@in_place), which creates the functions of a type.
 
 pub(crate) mod api;
 mod conversion;
@@ -49,6 +49,8 @@ macro_rules! sixteen {
     (@ $function:ident [$first:ident] $($number:literal)*) => { [$($function::<$first, $number>()),*] };
 }
 
+/// The functions for each index of [`TYPES`], instantiated with const generics. The table has two levels only so that
+/// the macro need not list 256 numbers.
 static FUNCTIONS: [[Functions; 16]; 16] = sixteen!(row);
 
 const fn row<const ROW: usize>() -> [Functions; 16] {
@@ -77,10 +79,11 @@ const fn functions<const ROW: usize, const COLUMN: usize>() -> Functions {
 /// Returns the functions that take messages of a type zero-copy. They stay valid until the process ends.
 ///
 /// # Safety
-/// If the process has Python, the thread holds the GIL, and `description` is an object. `ordinary` are the functions of
-/// rclpy for the type with this layout.
+/// If the process has Python, the thread holds the GIL, and `description` is an object. `ordinary` has rclpy's own
+/// functions for the type with this layout.
 pub unsafe fn in_place(layout: &Layout, description: *mut c_void, ordinary: Functions) -> Result<Functions, Failure> {
-    let (api, name) = (Api::get()?, &layout.name);
+    let api = Api::get()?;
+    let name = &layout.name;
     let (Some(create), Some(destroy)) = (ordinary.create, ordinary.destroy) else {
         return Err(Failure::invalid("a function is NULL"));
     };

@@ -1,4 +1,4 @@
-//! Replaces "best available" policies by definite ones when an endpoint is created, according to what its peers then
+//! Replaces "best available" policies by concrete ones when an endpoint is created, according to what its peers then
 //! offer or request. Later peers change nothing.
 //!
 //! The rules are those of rmw/types.h, which rmw_dds_common applies for other implementations.
@@ -13,7 +13,6 @@ pub(super) fn is_best_available(time: sys::rmw_time_t) -> bool {
     (time.sec, time.nsec) == (INFINITE.sec, INFINITE.nsec - 1)
 }
 
-/// Whether any policy of the QoS profile is "best available".
 pub fn wants_best_available(profile: &sys::rmw_qos_profile_t) -> bool {
     profile.reliability == sys::RMW_QOS_POLICY_RELIABILITY_BEST_AVAILABLE
         || profile.durability == sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE
@@ -22,7 +21,6 @@ pub fn wants_best_available(profile: &sys::rmw_qos_profile_t) -> bool {
         || is_best_available(profile.liveliness_lease_duration)
 }
 
-/// The values that replace "best available" policies.
 struct Best {
     reliable: bool,
     transient_local: bool,

@@ -16,7 +16,6 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// `RMW_QOS_COMPATIBILITY_*`.
     pub fn compatibility(&self) -> sys::rmw_qos_compatibility_type_t {
         match (self.errors.is_empty(), self.warnings.is_empty()) {
             (false, _) => sys::RMW_QOS_COMPATIBILITY_ERROR,
@@ -43,7 +42,9 @@ impl Verdict {
 /// One policy of a publisher or a subscription, reduced to what matters for matching.
 #[derive(Clone, Copy, PartialEq)]
 enum Level {
+    /// Best effort, volatile, or automatic liveliness.
     Weak,
+    /// Reliable, transient local, or manual liveliness. A strong request does not match a weak offer.
     Strong,
     /// The policy adapts to the other side.
     BestAvailable,
@@ -81,7 +82,6 @@ const LIVELINESS: Phrases = Phrases {
     weak_offer: "Publisher's liveliness is automatic, but subscription's is",
 };
 
-/// Compares an offered with a requested QoS profile.
 pub fn check_compatible(offered: &sys::rmw_qos_profile_t, requested: &sys::rmw_qos_profile_t) -> Verdict {
     let mut verdict = Verdict::default();
     compare_levels(&mut verdict, &RELIABILITY, reliability(offered), reliability(requested));

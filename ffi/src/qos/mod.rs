@@ -45,7 +45,7 @@ pub fn resolve(profile: &sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
 pub fn to_profile(qos: &Qos) -> sys::rmw_qos_profile_t {
     sys::rmw_qos_profile_t {
         history: match qos.history {
-            // Only the proxy for a latched DDS publisher has no depth. DDS does not announce the history policy.
+            // Only a bridge's proxy for a latched DDS publisher has depth 0: DDS does not announce the history.
             History::KeepLast if qos.depth == 0 => sys::RMW_QOS_POLICY_HISTORY_UNKNOWN,
             History::KeepLast => sys::RMW_QOS_POLICY_HISTORY_KEEP_LAST,
             History::KeepAll => sys::RMW_QOS_POLICY_HISTORY_KEEP_ALL,
@@ -81,7 +81,6 @@ fn nanoseconds(time: sys::rmw_time_t) -> i64 {
     }
 }
 
-/// Nanoseconds as an `rmw_time_t`.
 fn to_rmw_time(ns: i64) -> sys::rmw_time_t {
     match u64::try_from(ns) {
         Ok(ns) if ns != i64::MAX as u64 => sys::rmw_time_t { sec: ns / SECOND, nsec: ns % SECOND },

@@ -34,7 +34,7 @@ pub struct ArrayPath {
 }
 
 impl MessageType {
-    /// Where the memory of this type's sequences comes from.
+    /// The allocator of this type's sequences.
     pub fn heap(&self) -> &'static Heap {
         &self.introspection.binding().heap
     }
@@ -53,24 +53,27 @@ impl MessageType {
     /// `message` is a valid message of this type, and nothing writes to it during the call.
     pub unsafe fn array(&self, message: *mut u8, path: &str) -> Result<Array, String> {
         let binding = self.introspection.binding();
-        let (mut members, mut owner, mut at) = (self.introspection.members(), Cow::from(&self.name), message);
+        // The message that the path has reached so far: its fields, its type name and its address.
+        let mut members = self.introspection.members();
+        let mut owner = Cow::from(&self.name);
+        let mut at = message;
         let parsed: FieldPath = path.parse()?;
-        let mut parts = parsed.segments().peekable();
-        while let Some(Segment { name, index }) = parts.next() {
+        let mut segments = parsed.segments().peekable();
+        while let Some(Segment { name, index }) = segments.next() {
             let member = find(members, &owner, name)?;
             // SAFETY: a field is within its message. The introspection was checked when the `MessageType` was created.
             let (field, inner) = unsafe { (at.add(member.offset_ as usize), nested(member)) };
             match inner {
-                Some((inner, inner_name)) if parts.peek().is_some() => {
+                Some((inner, inner_name)) if segments.peek().is_some() => {
                     // SAFETY: the message is valid, and so are the messages nested in it.
-                    let (first, count) = unsafe { messages(binding, member, field) };
-                    let index = chosen(member, name, index, count)?;
+                    let (first, count) = unsafe { nested_messages(binding, member, field) };
+                    let index = checked_index(member, name, index, count)?;
                     // SAFETY: there are more messages than `index`.
                     at = unsafe { first.add(index * inner.size_of_) }.cast_mut();
                     members = inner;
                     owner = inner_name.into();
                 }
-                None if parts.peek().is_none() && index.is_none() => return numbers(binding, member, field, name),
+                None if segments.peek().is_none() && index.is_none() => return as_array(binding, member, field, name),
                 _ => return Err(format!("'{path}' does not lead to an array of numbers")),
             }
         }
@@ -83,7 +86,7 @@ impl MessageType {
     /// As for [`array`](Self::array).
     pub unsafe fn paths(&self, message: *const u8, borrowed: &[BorrowedArray]) -> Vec<ArrayPath> {
         let mut search =
-            Search { binding: self.introspection.binding(), left: borrowed, trail: Vec::new(), found: Vec::new() };
+            Search { binding: self.introspection.binding(), wanted: borrowed, prefix: Vec::new(), found: Vec::new() };
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
         unsafe { search.visit(self.introspection.members(), message) };
         search.found
@@ -95,13 +98,13 @@ fn has_numbers(binding: &Binding, members: &Members) -> bool {
         // SAFETY: the introspection was checked when the `MessageType` was created.
         match unsafe { nested(member) } {
             Some((inner, _)) => has_numbers(binding, inner),
-            None => numbers(binding, member, std::ptr::null_mut(), "").is_ok_and(|array| array.layout.is_some()),
+            None => as_array(binding, member, std::ptr::null_mut(), "").is_ok_and(|array| array.layout.is_some()),
         }
     })
 }
 
 /// Checks the index that a path gives for a field with one or several messages.
-fn chosen(member: &Member, name: &str, index: Option<usize>, count: usize) -> Result<usize, String> {
+fn checked_index(member: &Member, name: &str, index: Option<usize>, count: usize) -> Result<usize, String> {
     match (member.is_array_, index) {
         (false, None) => Ok(0),
         (false, Some(_)) => Err(format!("'{name}' is not an array; leave the index out")),
@@ -111,8 +114,9 @@ fn chosen(member: &Member, name: &str, index: Option<usize>, count: usize) -> Re
     }
 }
 
-fn numbers(binding: &Binding, member: &Member, container: *mut u8, name: &str) -> Result<Array, String> {
-    let found = scalar(member).filter(|_| member.is_array_ && !is_fixed(member));
+fn as_array(binding: &Binding, member: &Member, container: *mut u8, name: &str) -> Result<Array, String> {
+    let is_sequence = member.is_array_ && !is_fixed(member);
+    let found = if is_sequence { scalar(member) } else { None };
     let found = found.and_then(|scalar| Some((scalar.width(), scalar.format()?)));
     let (width, format) = found.ok_or_else(|| format!("'{name}' is no sequence of numbers"))?;
     Ok(Array { container, layout: container_layout(binding, member), width, format: format as c_char })
@@ -122,7 +126,7 @@ fn numbers(binding: &Binding, member: &Member, container: *mut u8, name: &str) -
 ///
 /// # Safety
 /// `at` is a field of a valid message, as `member` describes it, and contains messages.
-unsafe fn messages(binding: &Binding, member: &Member, at: *const u8) -> (*const u8, usize) {
+unsafe fn nested_messages(binding: &Binding, member: &Member, at: *const u8) -> (*const u8, usize) {
     match (member.is_array_, is_fixed(member)) {
         (false, _) => (at, 1),
         (true, true) => (at, member.array_size_),
@@ -134,8 +138,9 @@ unsafe fn messages(binding: &Binding, member: &Member, at: *const u8) -> (*const
 /// Visits the fields of a message in their order, and collects the paths of the wanted arrays.
 struct Search<'a> {
     binding: &'a Binding,
-    left: &'a [BorrowedArray],
-    trail: Vec<String>,
+    /// The wanted arrays that were not found yet, in the order of the fields.
+    wanted: &'a [BorrowedArray],
+    prefix: Vec<String>,
     found: Vec<ArrayPath>,
 }
 
@@ -144,15 +149,15 @@ impl Search<'_> {
     /// `message` is a valid message with these members.
     unsafe fn visit(&mut self, members: &Members, message: *const u8) {
         for member in list(members) {
-            let Some((next, rest)) = self.left.split_first() else { return };
+            let Some((next, rest)) = self.wanted.split_first() else { return };
             // SAFETY: a field is within its message.
             let (field, inner) = unsafe { (message.add(member.offset_ as usize), nested(member)) };
             match inner {
                 // SAFETY: the message is valid, and so are the messages nested in it.
                 Some((inner, _)) => unsafe { self.visit_each(member, inner, field) },
                 None if next.container() == field => {
-                    self.left = rest;
-                    self.name(member);
+                    self.wanted = rest;
+                    self.record_path(member);
                 }
                 None => {}
             }
@@ -163,19 +168,19 @@ impl Search<'_> {
     /// `field` is a field of a valid message, as `member` describes it, with messages that have the members `inner`.
     unsafe fn visit_each(&mut self, member: &Member, inner: &Members, field: *const u8) {
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
-        let (first, count) = unsafe { messages(self.binding, member, field) };
+        let (first, count) = unsafe { nested_messages(self.binding, member, field) };
         for index in 0..count {
             let name = name_of(member);
-            self.trail.push(if member.is_array_ { format!("{name}[{index}]") } else { name });
+            self.prefix.push(if member.is_array_ { format!("{name}[{index}]") } else { name });
             // SAFETY: there are `count` messages.
             unsafe { self.visit(inner, first.add(index * inner.size_of_)) };
-            self.trail.pop();
+            self.prefix.pop();
         }
     }
 
-    fn name(&mut self, member: &Member) {
+    fn record_path(&mut self, member: &Member) {
         let format = scalar(member).and_then(|scalar| scalar.format()).unwrap_or_default();
-        let path = self.trail.iter().cloned().chain([name_of(member)]).collect::<Vec<_>>().join(".");
+        let path = self.prefix.iter().cloned().chain([name_of(member)]).collect::<Vec<_>>().join(".");
         self.found.push(ArrayPath { path: CString::new(path).unwrap_or_default(), format: format as c_char });
     }
 }

@@ -1,7 +1,7 @@
 //! Fields of type `uint8[]` from ROS 2 Lyrical on. In C++ they are a `rosidl::Buffer`, and in C a sequence that may
 //! contain one. A buffer may keep its bytes in the memory of a device, such as a graphics card.
 //!
-//! The plugin does not use the introspection functions for these fields: they throw, even those for C, and those for C
+//! The plugin does not use the introspection functions for these fields: they throw exceptions, and the C versions also
 //! mistake a buffer object for its bytes.
 
 use shoal_message::cdr::{BufferFunctions, ContainerLayout, SequenceAccess, MAX_REASON_BYTES};

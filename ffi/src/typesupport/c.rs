@@ -37,7 +37,7 @@ extern "C" fn allocate(bytes: usize) -> *mut u8 {
 }
 
 /// # Safety
-/// The memory is of the default allocator, and nothing uses it any more.
+/// The memory comes from the default allocator, and nothing uses it any more.
 unsafe extern "C" fn free(first: *mut u8, _bytes: usize) {
     let allocator = default_allocator();
     if let Some(deallocate) = allocator.deallocate {

@@ -32,13 +32,14 @@ enum Step {
     Element { access: SequenceAccess, index: usize, stride: usize },
 }
 
+/// The kind of value at the end of a path.
 #[derive(Debug)]
 enum Leaf {
     Scalar(Scalar),
     String(StringAccess),
     WString(StringAccess),
-    /// An element of a packed sequence of booleans.
-    Packed {
+    /// An element of a `std::vector<bool>`. It has no address, so the steps end at the vector.
+    PackedBool {
         functions: &'static BoolVectorFunctions,
         index: usize,
     },
@@ -49,7 +50,7 @@ impl Leaf {
         match self {
             Self::Scalar(scalar) => scalar.type_of(),
             Self::String(_) | Self::WString(_) => Type::Text,
-            Self::Packed { .. } => Type::Bool,
+            Self::PackedBool { .. } => Type::Bool,
         }
     }
 
@@ -58,7 +59,7 @@ impl Leaf {
         match self {
             Self::Scalar(scalar) => scalar.width(),
             Self::String(access) | Self::WString(access) => access.size_of(),
-            Self::Packed { .. } => 0,
+            Self::PackedBool { .. } => 0,
         }
     }
 }
@@ -118,7 +119,7 @@ impl Fields<Field> for Scratch {
         for step in &field.steps {
             // SAFETY: `ContentFilter` compiles a filter for the type whose messages it reads, so the steps fit this
             // message. The message is initialized, and each step begins where the one before it ended.
-            at = unsafe { step.take(at)? };
+            at = unsafe { step.apply(at)? };
         }
         // SAFETY: the steps have led to the field's value, which is borrowed from the message.
         unsafe { field.leaf.read(at) }
@@ -128,7 +129,7 @@ impl Fields<Field> for Scratch {
 impl Step {
     /// # Safety
     /// `at` is the place in a valid message where this step begins.
-    unsafe fn take(&self, at: *const u8) -> Option<*const u8> {
+    unsafe fn apply(&self, at: *const u8) -> Option<*const u8> {
         match *self {
             // SAFETY: a field is within its structure.
             Self::Offset(bytes) => Some(unsafe { at.add(bytes) }),
@@ -172,7 +173,7 @@ impl Leaf {
                     let wide = characters::<u16>(access, at);
                     Some(Value::Text(String::from_utf16_lossy(wide).into_bytes().into()))
                 }
-                Self::Packed { functions, index } => {
+                Self::PackedBool { functions, index } => {
                     let container: *const c_void = at.cast();
                     if index >= (functions.len)(container) {
                         return None;
@@ -206,32 +207,33 @@ unsafe fn characters<'a, C>(access: StringAccess, at: *const u8) -> &'a [C] {
     unsafe { std::slice::from_raw_parts(data.cast(), len) }
 }
 
+/// Compiles a path in the type `name`. Each segment but the last must name a message, and the last one a value.
 fn resolve(binding: &Binding, members: &Members, name: &str, path: &FieldPath) -> Result<(Field, Type), Unresolved> {
     let mut steps = Vec::new();
     let (mut members, mut owner) = (members, name.to_owned());
     for (segment, part) in path.segments().enumerate() {
-        let wrong = |why| Unresolved { segment, why };
-        let member = find(members, &owner, part.name).map_err(wrong)?;
+        let unresolved = |why| Unresolved { segment, why };
+        let member = find(members, &owner, part.name).map_err(unresolved)?;
         let last = segment + 1 == path.segments().count();
         steps.push(Step::Offset(member.offset_ as usize));
         // SAFETY: introspection of a loaded library, which was checked when the `MessageType` was created.
         match (unsafe { nested(member) }, last) {
             (Some((inner, inner_name)), false) => {
-                steps.extend(element(binding, member, part, inner.size_of_).map_err(wrong)?);
+                steps.extend(element_step(binding, member, part, inner.size_of_).map_err(unresolved)?);
                 members = inner;
                 owner = inner_name;
             }
             (None, true) => {
-                let leaf = leaf(binding, member, part).map_err(wrong)?;
-                if !matches!(leaf, Leaf::Packed { .. }) {
-                    steps.extend(element(binding, member, part, leaf.stride()).map_err(wrong)?);
+                let leaf = leaf(binding, member, part).map_err(unresolved)?;
+                if !matches!(leaf, Leaf::PackedBool { .. }) {
+                    steps.extend(element_step(binding, member, part, leaf.stride()).map_err(unresolved)?);
                 }
                 let found = leaf.type_of();
                 return Ok((Field { steps, leaf }, found));
             }
             (Some((inner, inner_name)), true) => {
                 let fields = names(inner);
-                return Err(wrong(format!("'{}' is a {inner_name}; name one of its fields: {fields}", part.name)));
+                return Err(unresolved(format!("'{}' is a {inner_name}; name one of its fields: {fields}", part.name)));
             }
             (None, false) => {
                 let why = format!("'{}' is a value and has no fields", part.name);
@@ -244,8 +246,8 @@ fn resolve(binding: &Binding, members: &Members, name: &str, path: &FieldPath) -
 
 /// The step to the element that the path names, in a field whose elements are `stride` bytes apart. `None` when the
 /// field is not an array.
-fn element(binding: &Binding, member: &Member, part: Segment, stride: usize) -> Result<Option<Step>, String> {
-    let Some(index) = index_in(member, part)? else { return Ok(None) };
+fn element_step(binding: &Binding, member: &Member, part: Segment, stride: usize) -> Result<Option<Step>, String> {
+    let Some(index) = index_of(member, part)? else { return Ok(None) };
     if is_fixed(member) {
         return Ok(Some(Step::Offset(index * stride)));
     }
@@ -256,7 +258,7 @@ fn element(binding: &Binding, member: &Member, part: Segment, stride: usize) -> 
     Ok(Some(Step::Element { access, index, stride }))
 }
 
-fn index_in(member: &Member, part: Segment) -> Result<Option<usize>, String> {
+fn index_of(member: &Member, part: Segment) -> Result<Option<usize>, String> {
     let name = &part.name;
     match (member.is_array_, part.index) {
         (false, None) => Ok(None),
@@ -271,9 +273,9 @@ fn index_in(member: &Member, part: Segment) -> Result<Option<usize>, String> {
 
 fn leaf(binding: &Binding, member: &Member, part: Segment) -> Result<Leaf, String> {
     let found = scalar(member);
-    if let (Some(Scalar::Bool), Some(functions), Some(index)) = (found, binding.bool_vector, index_in(member, part)?) {
+    if let (Some(Scalar::Bool), Some(functions), Some(index)) = (found, binding.bool_vector, index_of(member, part)?) {
         if !is_fixed(member) {
-            return Ok(Leaf::Packed { functions, index });
+            return Ok(Leaf::PackedBool { functions, index });
         }
     }
     match found {
@@ -298,10 +300,11 @@ fn describe(members: &Members, types: &mut Vec<Vec<filter::Member>>) -> usize {
         // SAFETY: introspection of a loaded library, which was checked when the `MessageType` was created.
         let element = match (unsafe { nested(member) }, scalar(member)) {
             (Some((inner, _)), _) => filter::Element::Message(describe(inner, types)),
-            (None, Some(scalar)) => number(scalar),
+            (None, Some(scalar)) => portable_scalar(scalar),
             (None, None) if is_wide(member) => filter::Element::WideText,
             (None, None) => filter::Element::Text,
         };
+        // In the portable form, a single value has the count 1, and a sequence 0.
         let count = if is_fixed(member) { member.array_size_ } else { usize::from(!member.is_array_) };
         filter::Member { name: name_of(member), element, count }
     });
@@ -310,7 +313,7 @@ fn describe(members: &Members, types: &mut Vec<Vec<filter::Member>>) -> usize {
     types.len() - 1
 }
 
-fn number(scalar: Scalar) -> filter::Element {
+fn portable_scalar(scalar: Scalar) -> filter::Element {
     let width = scalar.width() as u8;
     match scalar {
         Scalar::Bool => filter::Element::Bool,

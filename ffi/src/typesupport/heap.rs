@@ -1,8 +1,8 @@
 //! Keeps glibc from returning the memory of large messages to the kernel after each message, in Python processes.
 //!
-//! rclpy has three copies of an array at once, and then frees all of them. glibc trims the heap when twice the largest
-//! block that it has unmapped so far is free there. So it trims after every message, and the next message faults all
-//! pages in again.
+//! rclpy holds three copies of an array at once, and then frees all of them. glibc trims the heap when its free space
+//! exceeds a threshold: twice the size of the largest block that it has unmapped so far. Three copies exceed that, so
+//! glibc trims after every message, and the next message faults all pages in again.
 //!
 //! Allocating and freeing one larger block raises that threshold (see "dynamic mmap threshold" in mallopt(3)). Unlike a
 //! call of `mallopt`, this overrides no setting: glibc stops adjusting its thresholds once the user has set one.
@@ -16,8 +16,9 @@ use crate::log;
 /// threshold, 128 KiB.
 const LARGE: usize = 32 << 10;
 
-/// The size of the block that raises the threshold; glibc ignores blocks of 32 MiB and more. A block in proportion to
-/// the message would fail for messages that grow: it might come from the free part of the heap, which raises nothing.
+/// The size of the block that raises the threshold; glibc ignores blocks of 32 MiB and more. The size is fixed because
+/// a smaller block, sized for a message, might be served from free heap memory when messages grow. Only a block that is
+/// unmapped raises the threshold.
 const BLOCK: usize = 31 << 20;
 
 const ENV_VARIABLE: &str = "SHOAL_HEAP_TUNING";
@@ -25,8 +26,8 @@ const ENV_VARIABLE: &str = "SHOAL_HEAP_TUNING";
 /// Whether the next large message raises the thresholds.
 static IS_DUE: AtomicBool = AtomicBool::new(false);
 
-/// Decides whether the thresholds need raising, which is so in Python processes. Endpoints call this when they are
-/// created, so that no take has to.
+/// Decides whether the thresholds need raising, which is the case in Python processes. Endpoints call this when they
+/// are created, so that no take has to.
 pub(super) fn prepare() {
     static PREPARED: Once = Once::new();
     PREPARED.call_once(|| {

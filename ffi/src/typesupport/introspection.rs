@@ -1,7 +1,8 @@
-//! Turns the introspection data of a type into its layout.
+//! Reads rosidl's introspection data, which lists the *members* (fields) of a type. This file has the accessors that
+//! the rest of `typesupport` uses, the conversion to a [`Layout`] for the serializer, and the errors of both.
 //!
 //! The introspection structures of C and C++ have the same memory layout, which `bridge.cc` checks when it is compiled.
-//! So the same code reads both. Only the containers are accessed differently, which a [`Binding`] describes.
+//! So the same code reads both. Only strings and sequences are accessed differently, which a [`Binding`] describes.
 
 use std::ffi::{c_char, c_void, CStr};
 use std::sync::Arc;
@@ -40,7 +41,6 @@ pub(super) type Members = sys::rosidl_typesupport_introspection_c__MessageMember
 /// The type of the functions that initialize a message in zeroed memory.
 pub(super) type InitFunction = unsafe extern "C" fn(*mut c_void, sys::rosidl_runtime_c__message_initialization);
 
-/// The introspection of a type.
 #[derive(Debug)]
 pub(super) struct Introspection {
     members: *const Members,
@@ -155,16 +155,16 @@ pub(super) fn names(members: &Members) -> String {
 
 pub(super) fn find<'a>(members: &'a Members, owner: &str, name: &str) -> Result<&'a Member, String> {
     // SAFETY: a name is NULL, or a string constant of the library.
-    let is_it = |own: *const c_char| !own.is_null() && unsafe { CStr::from_ptr(own) }.to_bytes() == name.as_bytes();
-    let found = list(members).iter().find(|member| is_it(member.name_));
+    let has_name = |own: *const c_char| !own.is_null() && unsafe { CStr::from_ptr(own) }.to_bytes() == name.as_bytes();
+    let found = list(members).iter().find(|member| has_name(member.name_));
     found.ok_or_else(|| format!("{owner} has no field '{name}'; it has: {}", names(members)))
 }
 
+/// Whether the field is an array of fixed length, as opposed to a sequence or a single value.
 pub(super) fn is_fixed(member: &Member) -> bool {
     member.array_size_ > 0 && !member.is_upper_bound_
 }
 
-/// Whether a string field is a `wstring`.
 pub(super) fn is_wide(member: &Member) -> bool {
     u32::from(member.type_id_) == WSTRING
 }
@@ -204,7 +204,6 @@ pub(super) struct Binding {
     pub call_init: unsafe fn(InitFunction, *mut c_void) -> bool,
     /// The memory layout of a sequence's container; `None` if the container cannot point to shared memory.
     pub container_layout: fn(&Member) -> Option<ContainerLayout>,
-    /// Where the memory of sequences comes from.
     pub heap: Heap,
     /// Set when the language packs sequences of booleans into bits.
     pub bool_vector: Option<&'static BoolVectorFunctions>,
@@ -240,10 +239,8 @@ unsafe fn layout_at(binding: &Binding, members: &Members, depth: usize) -> Resul
     if members.members_.is_null() {
         return Err(broken(&name, "it has no list of members".to_owned()));
     }
-    // SAFETY: the introspection has `member_count_` members at this address.
-    let list = unsafe { std::slice::from_raw_parts(members.members_, members.member_count_ as usize) };
     // SAFETY: each member is introspection data for the language of `binding`.
-    let fields = list.iter().map(|member| unsafe { field(binding, &name, member, depth) });
+    let fields = list(members).iter().map(|member| unsafe { field(binding, &name, member, depth) });
     let fields = fields.collect::<Result<_, _>>()?;
     Ok(Layout { name, size_of: members.size_of_, fields })
 }
@@ -251,8 +248,7 @@ unsafe fn layout_at(binding: &Binding, members: &Members, depth: usize) -> Resul
 /// # Safety
 /// `member` is introspection data of this binding.
 unsafe fn field(binding: &Binding, message: &str, member: &Member, depth: usize) -> Result<Field, TypeSupportError> {
-    // SAFETY: a name is a string constant of the library.
-    let name = unsafe { from_pointer(member.name_) };
+    let name = name_of(member);
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     let kind = unsafe { kind(binding, message, &name, member, depth)? };
     let extent = extent(binding, message, &name, member)?;
@@ -268,13 +264,12 @@ unsafe fn kind(
     member: &Member,
     depth: usize,
 ) -> Result<Kind, TypeSupportError> {
-    let primitive = |width| Ok(Kind::Primitive { width });
     match u32::from(member.type_id_) {
         BOOLEAN => Ok(Kind::Bool),
-        CHAR | OCTET | UINT8 | INT8 => primitive(1),
-        WCHAR | UINT16 | INT16 => primitive(2),
-        FLOAT | UINT32 | INT32 => primitive(4),
-        DOUBLE | UINT64 | INT64 => primitive(8),
+        CHAR | OCTET | UINT8 | INT8 => Ok(Kind::Primitive { width: 1 }),
+        WCHAR | UINT16 | INT16 => Ok(Kind::Primitive { width: 2 }),
+        FLOAT | UINT32 | INT32 => Ok(Kind::Primitive { width: 4 }),
+        DOUBLE | UINT64 | INT64 => Ok(Kind::Primitive { width: 8 }),
         STRING => Ok(Kind::String(binding.string)),
         WSTRING => Ok(Kind::WString(binding.wstring)),
         MESSAGE => {
@@ -297,7 +292,7 @@ fn extent(binding: &Binding, message: &str, name: &str, member: &Member) -> Resu
     if !member.is_array_ {
         return Ok(Extent::One);
     }
-    if member.array_size_ > 0 && !member.is_upper_bound_ {
+    if is_fixed(member) {
         return Ok(Extent::Array(member.array_size_));
     }
     let bound = member.is_upper_bound_.then_some(member.array_size_);

@@ -1,10 +1,9 @@
-//! From the type support handle of an endpoint to its compiled type: a `MessageType` or `ServiceType`, with the steps
-//! that serialize its messages.
+//! Compiles the type support handle of an endpoint into a `MessageType` or `ServiceType`, with its serialization plan.
 //!
-//! All endpoints of a process share one compiled type for each introspection type. The cache finds it by the address of
-//! the introspection data and does not keep it alive. So when a type support library was unloaded and another one was
-//! loaded at its address, the cache does not mistake the new type for the old one. A type that is used without an
-//! endpoint is kept, together with its library.
+//! All endpoints of a process share one compiled type. The cache is keyed by the address of the introspection data, and
+//! holds only weak references. An entry thus expires before its library can be unloaded, and a library that is later
+//! loaded at the same address is not mistaken for the old one. A type that is used without an endpoint is pinned,
+//! together with its library.
 
 use std::collections::HashMap;
 use std::ffi::c_void;
@@ -25,8 +24,8 @@ use crate::{distribution, sys};
 
 type ServiceMembers = sys::rosidl_typesupport_introspection_c__ServiceMembers;
 
-static MESSAGES: ForkSafe<Option<HashMap<usize, Weak<MessageType>>>> = ForkSafe::new(None);
-static KEPT: ForkSafe<Vec<Arc<MessageType>>> = ForkSafe::new(Vec::new());
+static CACHE: ForkSafe<Option<HashMap<usize, Weak<MessageType>>>> = ForkSafe::new(None);
+static PINNED: ForkSafe<Vec<Arc<MessageType>>> = ForkSafe::new(Vec::new());
 
 impl MessageType {
     /// The compiled message type for a type support handle that rcl passes.
@@ -42,18 +41,18 @@ impl MessageType {
         // members.
         unsafe {
             let found = find_introspection(handle)?;
-            compiled(found.binding, found.handle.data.cast::<Members>().as_ref(), Some(found.handle))
+            get_or_compile(found.binding, found.handle.data.cast::<Members>().as_ref(), Some(found.handle))
         }
     }
 
-    /// Keeps this type compiled until the process ends. It does nothing for introspection data that a program has built
-    /// at run time, and may free.
+    /// Keeps this type compiled until the process ends. Does nothing if the program has built the introspection data at
+    /// run time, because it may free that data.
     pub fn keep(self: &Arc<Self>) {
-        if !self.is_kept.load(Ordering::Relaxed) && pin_library(std::ptr::from_ref(self.introspection.members()).cast())
-        {
-            // If two threads get here at once, the type has one more owner, which changes nothing.
+        let address = std::ptr::from_ref(self.introspection.members()).cast();
+        if !self.is_kept.load(Ordering::Relaxed) && pin_library(address) {
+            // If two threads get here at once, the type is listed twice, which is harmless.
             self.is_kept.store(true, Ordering::Relaxed);
-            KEPT.lock().push(self.clone());
+            PINNED.lock().push(self.clone());
         }
     }
 }
@@ -70,6 +69,7 @@ fn pin_library(address: *const c_void) -> bool {
             (libc::dladdr(address, &mut file) != 0).then_some(file)
         };
         let Some(file) = file_at(address) else { return false };
+        // The program's own headers locate the executable, which is never unloaded.
         let program = file_at(libc::getauxval(libc::AT_PHDR) as *const c_void);
         program.is_some_and(|program| program.dli_fbase == file.dli_fbase)
             || !libc::dlopen(file.dli_fname, libc::RTLD_LAZY | libc::RTLD_NOLOAD | libc::RTLD_NODELETE).is_null()
@@ -95,8 +95,8 @@ impl ServiceType {
             let name = type_name(members.service_namespace_, members.service_name_);
             let (request, response) = (members.request_members_.as_ref(), members.response_members_.as_ref());
             let [request_handle, response_handle] = distribution::service_messages(handle);
-            let request = compiled(found.binding, request, request_handle.as_ref())?;
-            let response = compiled(found.binding, response, response_handle.as_ref())?;
+            let request = get_or_compile(found.binding, request, request_handle.as_ref())?;
+            let response = get_or_compile(found.binding, response, response_handle.as_ref())?;
             let hash = distribution::service_hash(handle, || model::of_service(&name, &request, &response).hash());
             Ok(Arc::new(ServiceType { name, hash, request, response }))
         }
@@ -107,19 +107,19 @@ impl ServiceType {
 ///
 /// # Safety
 /// `members` and `handle` are introspection of one type of this binding, and are in a loaded library.
-unsafe fn compiled(
+unsafe fn get_or_compile(
     binding: &'static Binding,
     members: Option<&Members>,
     handle: Option<&sys::rosidl_message_type_support_t>,
 ) -> Result<Arc<MessageType>, TypeSupportError> {
     let members = members.ok_or_else(|| broken("a message", "it has no members".to_owned()))?;
     let key = std::ptr::from_ref(members).addr();
-    if let Some(known) = MESSAGES.lock().get_or_insert_default().get(&key).and_then(Weak::upgrade) {
+    if let Some(known) = CACHE.lock().get_or_insert_default().get(&key).and_then(Weak::upgrade) {
         return Ok(known);
     }
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     let message = Arc::new(unsafe { compile(binding, members, handle)? });
-    let mut cache = MESSAGES.lock();
+    let mut cache = CACHE.lock();
     let cache = cache.get_or_insert_default();
     cache.retain(|_, known| known.strong_count() > 0);
     // Another thread may have compiled the type in the meantime. Then use that thread's result.
@@ -128,7 +128,7 @@ unsafe fn compiled(
 }
 
 /// # Safety
-/// As for [`compiled`].
+/// As for [`get_or_compile`].
 unsafe fn compile(
     binding: &'static Binding,
     members: &Members,
@@ -140,7 +140,7 @@ unsafe fn compile(
     let hash = unsafe { distribution::message_hash(handle, || model::of_members(members).hash()) };
     let mut plan = Plan::compile(&layout)?;
     if binding.identifier == super::c::BINDING.identifier && is_python_thread() {
-        // rclpy would raise an exception after the take, which ends the node.
+        // Reject invalid UTF-16 here. rclpy would raise an exception after the take, which kills the node.
         plan.check_utf16();
     }
     heap::prepare();
@@ -158,7 +158,7 @@ unsafe fn compile(
 
 /// The model of the message or service type with this name and hash, if this process has that type compiled.
 pub(crate) fn find_type(name: &str, hash: &TypeHash) -> Option<TypeModel> {
-    let loaded: Vec<_> = MESSAGES.lock().iter().flat_map(HashMap::values).filter_map(Weak::upgrade).collect();
+    let loaded: Vec<_> = CACHE.lock().iter().flat_map(HashMap::values).filter_map(Weak::upgrade).collect();
     let named = |name: &str| loaded.iter().find(|message| message.name == name);
     if let Some(message) = loaded.iter().find(|message| message.name == name && message.hash == *hash) {
         return Some(message.model());

@@ -1,5 +1,5 @@
-//! The model of a type, from its introspection. Humble's types get their hashes from it, and a type that two nodes
-//! define differently is compared by it.
+//! Builds the [`TypeModel`] of a type from its introspection. The model provides the key fields, the type hash on
+//! Humble, and an explanation when two nodes define a type differently.
 
 use shoal_message::{Container, Element, Field, KeyFields, Scalar, TypeModel};
 
@@ -71,7 +71,7 @@ fn element(member: &Member) -> Element {
         sys::rosidl_typesupport_introspection_c__ROS_TYPE_UINT64 => Scalar::Uint64,
         sys::rosidl_typesupport_introspection_c__ROS_TYPE_FLOAT => Scalar::Float32,
         sys::rosidl_typesupport_introspection_c__ROS_TYPE_DOUBLE => Scalar::Float64,
-        // This is the only type that is left, and no layout has it.
+        // Not reached in practice: `layout` has already rejected `long double` and unknown types.
         _ => Scalar::LongDouble,
     })
 }

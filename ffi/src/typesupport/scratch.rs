@@ -23,16 +23,16 @@ impl Scratch {
     /// The type support cannot initialize or finalize messages, or has no memory for one.
     pub fn new(message: &Arc<MessageType>) -> Result<Scratch, TypeSupportError> {
         let members = message.introspection.members();
-        let missing = |what: &str| broken(&message.name, what.to_owned());
-        let init = members.init_function.ok_or_else(|| missing("it has no function to initialise a message"))?;
-        members.fini_function.ok_or_else(|| missing("it has no function to finalise a message"))?;
+        let failure = |what: &str| broken(&message.name, what.to_owned());
+        let init = members.init_function.ok_or_else(|| failure("it has no function to initialise a message"))?;
+        members.fini_function.ok_or_else(|| failure("it has no function to finalise a message"))?;
         let mut memory = vec![0_u128; message.size_of.div_ceil(size_of::<u128>()).max(1)].into_boxed_slice();
         // SAFETY: the type's own function, called with zeroed memory of the type's size, aligned for every type.
-        let made = unsafe { (message.introspection.binding().call_init)(init, memory.as_mut_ptr().cast()) };
-        if made {
+        let is_initialized = unsafe { (message.introspection.binding().call_init)(init, memory.as_mut_ptr().cast()) };
+        if is_initialized {
             Ok(Scratch { message: message.clone(), memory })
         } else {
-            Err(missing("a message could not be initialised"))
+            Err(failure("a message could not be initialised"))
         }
     }
 
@@ -53,11 +53,11 @@ impl Scratch {
     /// The message cannot be serialized.
     pub fn body(&self) -> Result<Vec<u8>, TypeSupportError> {
         let plan = &self.message.plan;
-        let wrong = |e: EncodeError| broken(&self.message.name, e.to_string());
+        let to_error = |e: EncodeError| broken(&self.message.name, e.to_string());
         // SAFETY: the message is initialized and of the type that `plan` encodes, and nothing writes it.
-        let mut body = vec![0; unsafe { plan.size(self.ptr()) }.map_err(wrong)?];
+        let mut body = vec![0; unsafe { plan.size(self.ptr()) }.map_err(to_error)?];
         // SAFETY: the message is initialized and of the type that `plan` encodes, and nothing writes it.
-        unsafe { plan.encode(self.ptr(), &mut body) }.map_err(wrong)?;
+        unsafe { plan.encode(self.ptr(), &mut body) }.map_err(to_error)?;
         Ok(body)
     }
 
@@ -73,8 +73,9 @@ impl Scratch {
 }
 
 impl MessageType {
-    /// For a type whose last field is a sequence of bytes: the serialized default message, which ends with the length 0
-    /// of that sequence, and the most bytes that the sequence can hold. `None` for other types.
+    /// The bytes with which each chunk of a stream begins, and the bound of the chunk's data. The type's last field
+    /// must be a sequence of bytes that is empty by default; otherwise this returns `None`. The prefix is the
+    /// serialized default message, which ends with the length 0 of that sequence.
     ///
     /// # Errors
     /// The type support cannot make a message, or the message cannot be serialized.

@@ -1,5 +1,5 @@
-//! Finds the device of the tests (`tests/c/test_device.c`), which gives C messages buffers on every distribution. A
-//! test loads that library before it creates a node.
+//! Finds the fake device of the tests (`tests/c/test_device.c`), which stands in for a GPU. If a test has loaded that
+//! library before it creates a node, each `uint8[]` of a C message acts as a device buffer, on every distribution.
 
 use std::ffi::c_char;
 use std::sync::OnceLock;
@@ -32,12 +32,12 @@ pub(super) fn access(member: &Member) -> Option<SequenceAccess> {
     loaded().map(|(_, functions)| SequenceAccess::Buffer(functions))
 }
 
-/// What replaces ROS's back ends.
+/// The test device's replacement for ROS's buffer back ends.
 pub fn backends() -> Option<&'static sys::shoal_backends_t> {
     loaded().map(|(device, _)| &device.backends)
 }
 
-/// What replaces `acceptable_buffer_backends`.
+/// The test device's replacement for the subscription option `acceptable_buffer_backends`.
 pub fn accepted() -> Option<*const c_char> {
     // SAFETY: the function has no arguments.
     loaded()?.0.accepted.map(|accepted| unsafe { accepted() })

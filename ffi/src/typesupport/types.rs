@@ -65,6 +65,7 @@ impl MessageType {
     /// `at` points to aligned, writable memory for one message. The type can be loaned, so all bytes are valid in every
     /// field but a boolean.
     pub unsafe fn init(&self, at: NonNull<u8>) {
+        // A type with booleans is always zeroed, because an arbitrary byte is not a valid boolean.
         let how = if self.size_of <= MAX_FULLY_INITIALIZED_BYTES || !self.plan.readable_in_place() {
             // SAFETY: the caller guarantees what `# Safety` of this function requires.
             unsafe { at.write_bytes(0, self.size_of) };
@@ -78,7 +79,7 @@ impl MessageType {
         }
     }
 
-    /// Bytes of a message in memory if the type can be loaned, because these bytes are also the message's CDR body.
+    /// The size of a message if the type can be loaned, which requires that a message in memory is also its CDR body.
     pub fn loanable_size(&self) -> Option<usize> {
         self.plan.has_cdr_layout().then_some(self.size_of)
     }

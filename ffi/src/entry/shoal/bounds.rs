@@ -1,5 +1,5 @@
-//! shoal.h: bounds for slow subscriptions, and joining a publisher again, which discards its unread samples and starts
-//! as a new subscription would.
+//! shoal.h: limits on how far a subscription may lag behind its publishers, and rejoining. To rejoin a publisher, a
+//! subscription discards that publisher's unread samples and starts over, as a new subscription would.
 
 use std::time::Duration;
 
@@ -55,11 +55,11 @@ fn set_bounds(subscription: In<sys::rmw_subscription_t>, bounds: In<sys::shoal_b
         sys::SHOAL_WAIT_FOR_READER => WhenBehind::Wait,
         other => return Err(Failure::invalid(format!("when_behind is {other}; use a value of shoal_when_behind_t"))),
     };
-    let some = |value: u64| (value != 0).then_some(value);
+    let nonzero = |value: u64| (value != 0).then_some(value);
     let bounds = LagBounds {
-        messages: some(given.messages).map(|messages| u32::try_from(messages).unwrap_or(u32::MAX)),
-        bytes: some(given.bytes),
-        age: some(given.age).map(Duration::from_nanos),
+        messages: nonzero(given.messages).map(|messages| u32::try_from(messages).unwrap_or(u32::MAX)),
+        bytes: nonzero(given.bytes),
+        age: nonzero(given.age).map(Duration::from_nanos),
         when_behind,
     };
     Ok(subscription.subscription.get()?.bounds().set(bounds)?)

@@ -16,9 +16,9 @@ use crate::sys;
 exports! {
     /// Starts recording to a bag.
     fn shoal_recorder_create(folder: *const c_char, arguments: *const *const c_char, count: usize)
-        -> *mut sys::shoal_recorder_t = record;
+        -> *mut sys::shoal_recorder_t = create_recorder;
     /// Closes the bag.
-    fn shoal_recorder_destroy(recorder: *mut sys::shoal_recorder_t) -> sys::rmw_ret_t = close;
+    fn shoal_recorder_destroy(recorder: *mut sys::shoal_recorder_t) -> sys::rmw_ret_t = destroy_recorder;
     /// Waits until all messages that were published so far are on the disk.
     fn shoal_recorder_flush(
         recorder: *const sys::shoal_recorder_t,
@@ -34,9 +34,9 @@ exports! {
     /// Starts the next file of the bag.
     fn shoal_recorder_split(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = run_command("split");
     /// Opens a bag file for reading while it grows.
-    fn shoal_follower_create(path: *const c_char) -> *mut sys::shoal_follower_t = follow;
+    fn shoal_follower_create(path: *const c_char) -> *mut sys::shoal_follower_t = create_follower;
     /// Closes the file of a follower.
-    fn shoal_follower_destroy(follower: *mut sys::shoal_follower_t) -> sys::rmw_ret_t = close_follower;
+    fn shoal_follower_destroy(follower: *mut sys::shoal_follower_t) -> sys::rmw_ret_t = destroy_follower;
     /// Waits for the next message of a follower's file.
     fn shoal_follower_next(
         follower: *const sys::shoal_follower_t,
@@ -56,7 +56,7 @@ fn deadline_of(budget: In<sys::rmw_time_t>) -> Option<Instant> {
     Instant::now().checked_add(duration(budget)?)
 }
 
-fn record(
+fn create_recorder(
     folder: In<c_char>,
     arguments: In<*const c_char>,
     count: usize,
@@ -72,7 +72,8 @@ fn failed(reason: String) -> Failure {
     Failure::error(reason)
 }
 
-fn close(recorder: InOut<sys::shoal_recorder_t>) -> Result<(), Failure> {
+fn destroy_recorder(recorder: InOut<sys::shoal_recorder_t>) -> Result<(), Failure> {
+    // Refuse to destroy a recorder that another thread is using.
     drop(lock_or_fail(&recorder.handle()?.0)?);
     recorder.reclaim()?.0.into_inner().close().map_err(failed)
 }
@@ -91,11 +92,11 @@ fn run_command(command: &'static str) -> impl Fn(In<sys::shoal_recorder_t>) -> R
     move |recorder| lock_or_fail(&recorder.handle()?.0)?.run_command(command).map_err(failed)
 }
 
-fn follow(path: In<c_char>) -> Result<*mut sys::shoal_follower_t, Failure> {
+fn create_follower(path: In<c_char>) -> Result<*mut sys::shoal_follower_t, Failure> {
     Ok(FollowerData(Mutex::new(TailReader::open(path.os_text()?).map_err(failed)?)).expose())
 }
 
-fn close_follower(follower: InOut<sys::shoal_follower_t>) -> Result<(), Failure> {
+fn destroy_follower(follower: InOut<sys::shoal_follower_t>) -> Result<(), Failure> {
     drop(lock_or_fail(&follower.handle()?.0)?);
     follower.reclaim().map(drop)
 }
@@ -111,9 +112,9 @@ fn next(
     outcome.pointer()?;
     let found = follower.advance(deadline_of(budget)).map_err(failed)?;
     if found == Outcome::Ready {
-        let whole =
+        let captured =
             follower.message().ok_or_else(|| Failure::error("`shoal` has sent half a message; please report it"))?;
-        message.write(to_c(&whole))?;
+        message.write(to_c(&captured))?;
     }
     outcome.write(code(found))
 }

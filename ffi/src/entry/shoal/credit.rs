@@ -1,4 +1,5 @@
-//! shoal.h: streams with a bounded number of chunks in flight. See [`shoal_rmw::Stream`].
+//! shoal.h: streams, which send a large body of bytes as chunks, with credit-based flow control. At most `window`
+//! chunks are in flight: sending one uses a credit, and taking it returns the credit. See [`shoal_rmw::Stream`].
 
 use std::ffi::c_void;
 
@@ -24,7 +25,7 @@ exports! {
         length: usize,
         offered: *mut sys::shoal_offered_t,
     ) -> sys::rmw_ret_t = offer;
-    /// Sends as many chunks as there is credit for.
+    /// Sends `data` from offset `at` on, in pieces of `chunk` bytes, while there is credit. `reached` is the end.
     fn shoal_stream_write(
         stream: *const sys::shoal_stream_t,
         data: *const c_void,
@@ -88,6 +89,7 @@ fn offer(
     offered: InOut<sys::shoal_offered_t>,
 ) -> Result<(), Failure> {
     let stream = stream.handle()?;
+    // The result if the context was shut down, in which case the call succeeds without sending.
     offered.write(sys::SHOAL_FINISHED)?;
     offered.write(match stream.stream.get()?.offer(data.cast::<u8>().array(length)?)? {
         Offered::Sent => sys::SHOAL_SENT,

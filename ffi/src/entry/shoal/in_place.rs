@@ -1,4 +1,8 @@
 //! shoal.h: zero-copy messages, also for the Python package `shoal`.
+//!
+//! The *container* of an array (a C sequence or `std::vector`) is made to point to memory that it does not own: to a
+//! received sample, to shared memory that a publisher lends for writing, or to the caller's elements during one
+//! publish. `crate::in_place` tracks such messages by their address.
 
 use std::ffi::{c_char, c_void};
 
@@ -59,7 +63,7 @@ exports! {
 }
 
 /// A sequence of numbers in a message, and the memory layout of its container.
-type Found = (Array, ContainerLayout);
+type LocatedArray = (Array, ContainerLayout);
 
 fn take(
     subscription: In<sys::rmw_subscription_t>,
@@ -106,7 +110,7 @@ fn release(message: InOut<c_void>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The end of the error message for an array size that overflows.
+/// The end of the error message for an array whose size in bytes overflows.
 const TOO_MANY: &str = "which no memory holds";
 
 /// The size of `size` elements in bytes; `None` if no allocation can be that large.
@@ -115,7 +119,7 @@ fn bytes_of(size: usize, array: &Array) -> Option<usize> {
 }
 
 /// The array at a path of a message of this publisher's type.
-fn find(publisher: &PublisherData, message: InOut<c_void>, path: In<c_char>) -> Result<Found, Failure> {
+fn locate_array(publisher: &PublisherData, message: InOut<c_void>, path: In<c_char>) -> Result<LocatedArray, Failure> {
     // SAFETY: an initialized message of the publisher's type, as `shoal.h` requires.
     let found = unsafe { publisher.message.array(message.pointer()?.cast(), path.text()?) };
     let found = found.map_err(|why| Failure::invalid(format!("{}: {why}", path.name())))?;
@@ -135,22 +139,26 @@ fn lend(
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let at = message.pointer()?.cast::<u8>();
-    let (array, layout) = find(data, message, path)?;
+    let (array, layout) = locate_array(data, message, path)?;
     let bytes = bytes_of(size, &array).ok_or_else(|| Failure::invalid(format!("size is {size}, {TOO_MANY}")))?;
     // Release the old array only after all checks, so that a wrong argument does not destroy what the user has written.
     // SAFETY: an initialized message, which this call may write.
     drop(unsafe { in_place::take_out(at) });
+    // Leave room for the other fields: as much as the last message needed, or else as much as they need now.
     let around = match data.margins.expected() {
         Some(around) => around,
-        None => measure(data, message, &array, layout)?,
+        None => measure_other_fields(data, message, &array, layout)?,
     };
     let loan = ArrayLoan::new(data.publisher.get(), bytes, array.width, around)?;
     // SAFETY: the container belongs to the message. `shoal.h` requires that the user does not change it before the
     // message is published or released.
     let borrowed = unsafe { BorrowedArray::new(array.container, layout, loan.array(), size, array.width) };
     in_place::set_arrays(at, Arrays::lent(&data.message, borrowed, loan));
-    if let Some(lender) = data.publisher.get().ok().filter(|lender| lender.array_use() == ArrayUse::None) {
-        lender.set_array_use(ArrayUse::Copied);
+    // For the tools: the publisher now lends arrays, but has not published one zero-copy yet.
+    if let Ok(lender) = data.publisher.get() {
+        if lender.array_use() == ArrayUse::None {
+            lender.set_array_use(ArrayUse::Copied);
+        }
     }
     Ok(())
 }
@@ -159,7 +167,8 @@ fn keep(message: InOut<c_void>) -> Result<(), Failure> {
     let arrays = in_place::arrays(message.pointer()?.cast());
     let lent = arrays.as_ref().and_then(|arrays| arrays.loan());
     let advice = "ros_message has no lent array: call shoal_publisher_lend_array() first";
-    Ok(lent.ok_or_else(|| Failure::invalid(advice))?.0.keep()?)
+    let (loan, _) = lent.ok_or_else(|| Failure::invalid(advice))?;
+    Ok(loan.keep()?)
 }
 
 fn is_sent(message: In<c_void>, sent: InOut<bool>) -> Result<(), Failure> {
@@ -169,7 +178,7 @@ fn is_sent(message: In<c_void>, sent: InOut<bool>) -> Result<(), Failure> {
 
 /// Measures how many bytes of the serialized message come before and after an array, with the current values of the
 /// other fields.
-fn measure(
+fn measure_other_fields(
     data: &PublisherData,
     message: InOut<c_void>,
     array: &Array,
@@ -179,10 +188,10 @@ fn measure(
     let Array { container, width, .. } = *array;
     // SAFETY: the container belongs to the message, which this call may write. Until `restore`, the container claims to
     // have one element, at a dummy address. Measuring reads no elements, so nothing accesses that element.
-    let one = unsafe { BorrowedArray::new(container, layout, container, 1, width) };
-    let measured = typed.around(&one);
+    let placeholder = unsafe { BorrowedArray::new(container, layout, container, 1, width) };
+    let measured = typed.around(&placeholder);
     // SAFETY: the message still exists, and has not changed since `BorrowedArray::new`.
-    unsafe { one.restore() };
+    unsafe { placeholder.restore() };
     Ok(measured?.1.unwrap_or_default())
 }
 
@@ -191,7 +200,7 @@ fn measure(
 struct Replaced(Vec<BorrowedArray>);
 
 impl Replaced {
-    fn add(&mut self, (found, layout): &Found, array: &sys::shoal_array_t) {
+    fn add(&mut self, (found, layout): &LocatedArray, array: &sys::shoal_array_t) {
         let (container, first) = (found.container, array.data.cast_mut().cast());
         // SAFETY: the container belongs to the message, which this call may write. The elements are only read, and
         // `shoal.h` requires them to be valid during the call.
@@ -221,8 +230,8 @@ fn publish_arrays(
     for array in arrays.array(count)? {
         // SAFETY: shoal.h requires `path` to be a string that lives during the call.
         let path = unsafe { In::from_raw(array.path, "the path of an array") };
-        let found = find(data, message, path)?;
-        check(path.text()?, &found.0, array)?;
+        let found = locate_array(data, message, path)?;
+        check_elements(path.text()?, &found.0, array)?;
         replaced.add(&found, array);
     }
     // Always copy: a zero-copy publish would release a lent array, which `replaced` then puts back into the message.
@@ -230,7 +239,7 @@ fn publish_arrays(
 }
 
 /// Fails if the field at `path` cannot hold the elements of `array`.
-fn check(path: &str, found: &Array, array: &sys::shoal_array_t) -> Result<(), Failure> {
+fn check_elements(path: &str, found: &Array, array: &sys::shoal_array_t) -> Result<(), Failure> {
     let letter = |format: c_char| char::from(format as u8);
     if array.format != found.format {
         let (given, own) = (letter(array.format), letter(found.format));
@@ -250,7 +259,8 @@ fn take_in_python(
     description: InOut<c_void>,
     functions: InOut<sys::shoal_python_functions_t>,
 ) -> Result<(), Failure> {
-    let (description, ordinary) = (description.pointer()?, functions.read()?);
+    let description = description.pointer()?;
+    let ordinary = functions.read()?;
     let layout = endpoints::message_type(type_support)?.layout().map_err(|why| Failure::error(why.to_string()))?;
     // SAFETY: shoal.h requires the caller to hold the GIL, and to pass rclpy's functions for this type.
     functions.write(unsafe { python::in_place(&layout, description, ordinary) }?)

@@ -1,4 +1,4 @@
-//! shoal.h: how far subscriptions have read, and where they began.
+//! shoal.h: how far subscriptions lag behind a publisher, waiting until they catch up, and where they joined.
 
 use std::time::Duration;
 
@@ -57,20 +57,20 @@ fn flush(
     count.pointer()?;
     outcome.pointer()?;
     let budget: Option<Duration> = crate::entry::wait::duration(budget);
-    let (ended, found) = publisher.publisher.get()?.stream().flush(budget)?;
-    report(&found, late, capacity, count)?;
-    outcome.write(code(ended))
+    let (result, readers) = publisher.publisher.get()?.stream().flush(budget)?;
+    report(&readers, late, capacity, count)?;
+    outcome.write(code(result))
 }
 
 /// Writes as many entries as the caller's array can hold, and the total number of entries.
 fn report(
-    found: &[ReaderLag],
+    readers: &[ReaderLag],
     lags: InOut<sys::shoal_reader_lag_t>,
     capacity: usize,
     count: InOut<usize>,
 ) -> Result<(), Failure> {
-    lags.write_array(found.iter().take(capacity).map(to_c))?;
-    count.write(found.len())
+    lags.write_array(readers.iter().take(capacity).map(to_c))?;
+    count.write(readers.len())
 }
 
 fn to_c(lag: &ReaderLag) -> sys::shoal_reader_lag_t {
@@ -94,7 +94,6 @@ fn join_bound(
     sequence.write(subscription.subscription.get()?.bounds().join_bound(&gid)?)
 }
 
-/// Reads a GID argument.
 pub(super) fn gid_of(given: In<u8>) -> Result<Gid, Failure> {
     let mut gid = StoredGid::default();
     let given = given.array(gid.len())?;

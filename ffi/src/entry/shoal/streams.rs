@@ -1,4 +1,4 @@
-//! shoal.h: a publisher's stream of messages: its end, the ends of its days, and its journal.
+//! shoal.h: a publisher's stream of messages: finishing it, ending a day (a session), and journaling it to disk.
 
 use std::ffi::{CStr, OsStr};
 use std::os::unix::ffi::OsStrExt;
@@ -76,8 +76,8 @@ fn make_journal(publisher: In<sys::rmw_publisher_t>, options: In<sys::shoal_jour
     }
     // SAFETY: `shoal.h` requires a string that ends with NUL and lives during the call.
     let folder = OsStr::from_bytes(unsafe { CStr::from_ptr(given.folder) }.to_bytes());
-    let some = |value: u64| (value != 0).then_some(value);
-    let (bytes, age) = (some(given.bytes), some(given.age).map(Duration::from_nanos));
+    let nonzero = |value: u64| (value != 0).then_some(value);
+    let (bytes, age) = (nonzero(given.bytes), nonzero(given.age).map(Duration::from_nanos));
     let options = JournalOptions { folder: folder.into(), bytes, age, sync: given.sync };
     Ok(publisher.publisher.get()?.stream().make_journal(&options)?)
 }

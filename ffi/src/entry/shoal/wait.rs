@@ -59,7 +59,6 @@ fn last_outcome(wait_set: In<sys::rmw_wait_set_t>, outcome: InOut<sys::shoal_out
     outcome.write(wait_set.handle()?.last())
 }
 
-/// Converts the outcome of a wait to its C constant.
 pub(super) fn code(outcome: Outcome) -> sys::shoal_outcome_t {
     match outcome {
         Outcome::Ready => sys::SHOAL_READY,

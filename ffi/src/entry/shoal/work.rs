@@ -34,7 +34,8 @@ exports! {
         item: *mut sys::shoal_work_item_t,
         claimed: *mut bool,
     ) -> sys::rmw_ret_t = claim_serialized;
-    /// Acknowledges a claimed item as done, so that no subscription gets it again.
+    /// Acknowledges a claimed item as done, so that no subscription gets it again. If the subscription has lost its
+    /// claim, this changes nothing and sets `current` to false.
     fn shoal_subscription_acknowledge(
         subscription: *const sys::rmw_subscription_t,
         item: *const sys::shoal_work_item_t,
@@ -117,7 +118,8 @@ fn report(
         item.write(sys::shoal_work_item_t {
             publisher_gid: stored_gid(info.gid),
             sequence,
-            private_data: [u64::from(index) << 32 | u64::from(incarnation), claim],
+            // Opaque to the user; `from_c` unpacks it.
+            private_data: [(u64::from(index) << 32) | u64::from(incarnation), claim],
         })?;
         claimed.write(true)?;
     }
