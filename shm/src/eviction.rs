@@ -5,11 +5,11 @@ use crate::offer::{self, entry_at, Entry, EvictableBlock, Full, MAX_FILES};
 use crate::ring::{self, ChunkRef};
 use crate::segment::{DomainDir, Segment};
 
-/// One file of a context's offers.
+/// One file of a context's table of offers. Each entry of the table describes one block.
 pub struct Offers {
     /// The context's id, as it is written in the names of its files.
     context: String,
-    /// The context's index, by which hazards name its chunks.
+    /// The context's index in the registry, which is part of the chunk ids in hazard words.
     index: u16,
     file: Segment,
 }
@@ -34,16 +34,16 @@ impl Offers {
         entries.filter_map(|(number, entry)| Some((number, entry.read::<Full>()?)))
     }
 
-    /// The id by which a hazard names the block of an offer.
+    /// The id that a hazard word contains while a reader reads this block.
     pub fn chunk_id(&self, offer: &EvictableBlock) -> Option<u64> {
         ChunkRef::pack(offer.block.segment, offer.block.offset).map(|chunk| chunk.id(self.index))
     }
 
     /// Gives the pages of a block back to the file system, unless its entry has changed since `offer` was read.
-    /// `evictor` identifies the caller. `is_held` gets a chunk's id, and returns whether any reader announces it.
+    /// `evictor` identifies the caller. `is_held` gets a chunk's id, and returns whether any reader has a hazard on it.
     ///
-    /// Returns whether the block's content is gone. If a reader has just announced the block, the sample is retired,
-    /// but its pages stay.
+    /// Returns whether the block's content is gone. If a reader has just set a hazard on the block, the sample is
+    /// retired, but its pages stay.
     pub fn evict(
         &self,
         dir: &DomainDir,
@@ -65,7 +65,7 @@ impl Offers {
     ) -> Option<()> {
         // Everything that can fail comes before the claim.
         let open = |segment: u16| Segment::open_to_evict(dir, &format!("{}.{segment}", self.context));
-        let (entry, chunk, pages) = (self.entry(number)?, self.chunk_id(offer)?, open(offer.block.segment)?);
+        let (entry, chunk, segment) = (self.entry(number)?, self.chunk_id(offer)?, open(offer.block.segment)?);
         let region;
         let mut slot = None;
         if let Some(sample) = offer.sample {
@@ -76,8 +76,9 @@ impl Offers {
             return None;
         }
         crash_point!("eviction.claimed");
+        // Retire and fence before checking the hazards, as the owner would, so that no new reader starts on the block.
         ring::retire_for_owner::<ring::Full>(slot, offer.sample.map_or(0, |sample| sample.sequence));
-        let is_empty = !is_held(chunk) && pages.punch(offer.block.offset as usize, offer.len as usize);
+        let is_empty = !is_held(chunk) && segment.punch(offer.block.offset as usize, offer.len as usize);
         crash_point!("eviction.emptied");
         entry.finish::<Full>(offer, is_empty);
         Some(())

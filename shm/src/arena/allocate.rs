@@ -1,4 +1,5 @@
-//! Handing out blocks, and growing the arena when no free extent is large enough.
+//! Allocates blocks: from the free extent (range of free bytes) that fits best, or else from a new segment. An extent
+//! may have holes, which are pages that were returned to the file system. They are reserved again before use.
 
 use super::allocator::Arena;
 use super::block::{Block, MAX_SEGMENT};
@@ -9,7 +10,7 @@ use crate::sync::FIRST_SEGMENT;
 use std::sync::Arc;
 
 /// While the arena has at most this many bytes, a new segment is as large as all earlier segments together.
-const DOUBLING: u64 = 128 << 10;
+const DOUBLING_LIMIT: u64 = 128 << 10;
 
 /// No segment is larger than this many bytes, unless one block needs more.
 const MAX_GROWTH: u64 = 64 << 20;
@@ -40,8 +41,8 @@ impl Arena {
         block.ok_or(AllocError::TooLarge { asked: len as u64, most: MAX_SEGMENT })
     }
 
-    /// Like [`alloc`](Self::alloc). A block of `min_offered` bytes or more also gets an entry, through which it can be
-    /// offered.
+    /// Like [`alloc`](Self::alloc). A block of `min_offered` bytes or more also gets an entry in the table of
+    /// [offers](crate::offer).
     pub(super) fn alloc_with_entry(
         &mut self,
         len: usize,
@@ -51,7 +52,7 @@ impl Arena {
             return Ok((self.alloc(len)?, None));
         }
         self.check_not_forked()?;
-        // The entry comes first, because the block may take the last free page.
+        // Reserve the entry first: it may need a new file, and the block might take the file system's last free page.
         self.entries.reserve(&self.backing);
         let block = self.alloc(len)?;
         Ok((block, self.entries.take(block)))
@@ -98,7 +99,7 @@ impl Arena {
     fn grow(&mut self, needed: u64) -> Result<(), AllocError> {
         let page = (page_size() as u64).min(FIRST_SEGMENT as u64);
         let needed = needed.next_multiple_of(page);
-        // No other process can evict the unused part of a segment.
+        // Limit a segment to a small part of the file system, because no other process can evict its unused bytes.
         let most = self.backing.total().map_or(MAX_GROWTH, |total| MAX_GROWTH.min(total / 64));
         let wanted = segment_for(needed, self.pool.reserved_bytes(), most);
         let number = u16::try_from(self.next_number).map_err(|_| AllocError::TooManySegments)?;
@@ -113,12 +114,12 @@ impl Arena {
     }
 }
 
-/// The length of the next segment, a multiple of the `needed` block size. A large arena grows by at most a quarter of
-/// its `reserved` bytes and by at most `most`, unless [`DOUBLING`] or one block is more. So few pages are reserved
-/// needlessly, and readers still have few files to map.
+/// The length of the next segment, a multiple of the `needed` block size. A large arena grows by a quarter of its
+/// `reserved` bytes, up to `most`, but by at least [`DOUBLING_LIMIT`] and one block. This balances unused pages against
+/// the number of files that readers have to map.
 fn segment_for(needed: u64, reserved: u64, most: u64) -> u64 {
     let quarter = (reserved / 4).min(most);
-    let step = reserved.clamp(FIRST_SEGMENT as u64, DOUBLING).max(quarter);
+    let step = reserved.clamp(FIRST_SEGMENT as u64, DOUBLING_LIMIT).max(quarter);
     (step / needed).max(1) * needed
 }
 

@@ -1,4 +1,4 @@
-//! The arena's state and its accessors.
+//! The arena's state and its accessors. `allocate.rs` allocates blocks, and `give_back.rs` frees them.
 
 use super::backing::Backing;
 use super::block::Block;
@@ -26,13 +26,14 @@ pub struct Arena {
     pub(super) pool: Pool,
     /// The number of the next segment. No number is used twice: a peer may still have the old segment mapped.
     pub(super) next_number: u32,
+    /// The [`fork_generation`] of the process that created the arena.
     pub(super) generation: u32,
     /// The blocks that were passed to [`free_later`](Self::free_later), each with the time of that call.
     pub(super) deferred: VecDeque<(Instant, Block, Option<OwnEntry>)>,
     /// The total length of those blocks.
     pub(super) deferred_bytes: u64,
     pub(super) entries: Entries,
-    /// The blocks that were freed while an evictor was at work on them.
+    /// The blocks that were freed while an evictor had claimed them. They are freed when it has finished.
     pub(super) claimed: Vec<(Block, OwnEntry)>,
     pub(super) grace: Duration,
 }
@@ -40,20 +41,20 @@ pub struct Arena {
 impl Arena {
     /// An arena over the files `<prefix>.0`, `<prefix>.1`, … in `dir`. The first allocation creates the first file.
     pub fn new(dir: Arc<DomainDir>, prefix: String) -> Arena {
-        Arena::over(Backing::files(dir, prefix))
+        Arena::with_backing(Backing::files(dir, prefix))
     }
 
     /// An arena over heap memory, for tests and models.
     pub fn heap() -> Arena {
-        Arena::over(Backing::heap(u64::MAX))
+        Arena::with_backing(Backing::heap(u64::MAX))
     }
 
     /// An arena over heap memory that behaves like a file system of `budget` bytes: allocations beyond the budget fail.
     pub fn heap_with_budget(budget: u64) -> Arena {
-        Arena::over(Backing::heap(budget))
+        Arena::with_backing(Backing::heap(budget))
     }
 
-    fn over(backing: Backing) -> Arena {
+    fn with_backing(backing: Backing) -> Arena {
         Arena {
             backing,
             segments: BTreeMap::new(),
@@ -68,7 +69,6 @@ impl Arena {
         }
     }
 
-    /// Changes how long [`free_later`](Self::free_later) keeps a block.
     #[cfg(all(test, not(loom)))]
     pub(crate) fn set_grace(&mut self, grace: Duration) {
         self.grace = grace;
@@ -105,7 +105,6 @@ impl Arena {
         usize::try_from(self.pool.in_use()).unwrap_or(usize::MAX)
     }
 
-    /// Fails if the arena belongs to the parent of this forked process.
     pub(super) fn check_not_forked(&self) -> Result<(), AllocError> {
         if self.generation != fork_generation() {
             return Err(AllocError::Forked);

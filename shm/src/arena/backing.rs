@@ -36,7 +36,6 @@ impl Backing {
         dir.space().map(|space| space.total)
     }
 
-    /// A new segment of `len` reserved bytes.
     pub(super) fn create(&mut self, number: u16, len: u64) -> Result<Segment, AllocError> {
         let bytes = usize::try_from(len).map_err(|_| AllocError::TooLarge { asked: len, most: usize::MAX as u64 })?;
         match self {
@@ -52,7 +51,7 @@ impl Backing {
         }
     }
 
-    /// A new file of offers. `None` for heap memory, and if the file cannot be created.
+    /// Creates a file for the table of [offers](crate::offer). `None` for heap memory, or if that fails.
     pub(super) fn create_offers(&self, number: usize) -> Option<Segment> {
         let Backing::Files { dir, prefix } = self else { return None };
         Segment::create_shared(dir, &offer::file_name(prefix, number), offer::file_len(number)).ok()
@@ -66,7 +65,7 @@ impl Backing {
         }
     }
 
-    /// Reserves the pages of a hole again.
+    /// Reserves the pages of a hole (a range that [`punch`](Self::punch) has released) again.
     pub(super) fn fill(&mut self, number: u16, segment: &Segment, hole: Range) -> Result<(), AllocError> {
         match self {
             Backing::Heap { left } => return spend(left, hole.len()),

@@ -19,7 +19,6 @@ pub struct Block {
 }
 
 impl Block {
-    /// The words of this block, given its segment.
     #[inline]
     pub(super) fn words_in(self, segment: &Segment) -> Option<&[AtomicU64]> {
         segment.words(usize::try_from(self.offset).ok()?, usize::try_from(self.len / 8).ok()?)

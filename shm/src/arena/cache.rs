@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A spare block that was not needed for this many nanoseconds goes back to the arena.
-const PERIOD: u64 = 2_000_000_000;
+const IDLE_PERIOD: u64 = 2_000_000_000;
 
 /// One endpoint's part of the arena of its context.
 ///
@@ -26,20 +26,21 @@ const PERIOD: u64 = 2_000_000_000;
 #[derive(Debug)]
 pub struct Cache {
     arena: Arc<Mutex<Arena>>,
-    /// The segments in which the blocks are, sorted by number.
+    /// The segments that contain this cache's blocks, sorted by number.
     segments: Vec<Mapped>,
     spares: Spares,
-    /// The entries of the large blocks, by segment and offset.
+    /// For each large block, by segment and offset: its entry in the table of offers.
     entries: BTreeMap<(u16, u64), OwnEntry>,
     /// New blocks of at least this many bytes get an entry.
     min_offered: u64,
     in_use: u64,
     /// The bytes of the blocks without an entry, including the spares.
     unoffered: u64,
-    /// When the current [`PERIOD`] ends, in nanoseconds of the clock that the caller passes to `tidy`.
-    period_ends: u64,
+    /// When the current [`IDLE_PERIOD`] ends, in nanoseconds of the clock that the caller passes to `tidy`.
+    period_end: u64,
 }
 
+/// A segment, and how many of this cache's blocks it contains.
 #[derive(Debug)]
 struct Mapped {
     number: u16,
@@ -58,7 +59,7 @@ impl Cache {
             min_offered: LARGE,
             in_use: 0,
             unoffered: 0,
-            period_ends: 0,
+            period_end: 0,
         }
     }
 
@@ -85,17 +86,17 @@ impl Cache {
         // Otherwise messages that keep growing would leave many unused spares behind.
         let outgrown = self.spares.take_outgrown(len as u64);
         self.give_back(outgrown.into_iter().collect());
-        match self.fetch(with_headroom(len)) {
+        match self.alloc_from_arena(with_headroom(len)) {
             Err(AllocError::NoSpace { .. }) => {
                 self.shrink(0);
                 self.arena.lock().trim();
-                self.fetch(len)
+                self.alloc_from_arena(len)
             }
             fetched => fetched,
         }
     }
 
-    fn fetch(&mut self, len: usize) -> Result<Block, AllocError> {
+    fn alloc_from_arena(&mut self, len: usize) -> Result<Block, AllocError> {
         let mut arena = self.arena.lock();
         let (block, entry) = arena.alloc_with_entry(len, self.min_offered)?;
         if let Some(entry) = entry {
@@ -132,7 +133,7 @@ impl Cache {
         }
     }
 
-    /// From now on, also offers the new blocks below [`LARGE`] of which an evictor can free a page.
+    /// From now on, also offers new blocks below [`LARGE`], if they are long enough for an evictor to free a page.
     pub fn offer_smaller_blocks(&mut self) {
         // A block of two pages contains a whole page, wherever it begins.
         self.min_offered = LARGE.min(2 * page_size() as u64);
@@ -144,7 +145,7 @@ impl Cache {
         self.min_offered
     }
 
-    /// Notes that the sample in a block is retired, although the block cannot be freed yet.
+    /// Records that the sample in a block is retired, although the block cannot be freed yet.
     pub fn retired(&self, block: Block) {
         if let Some(entry) = self.entry(block) {
             entry.retired::<Full>();
@@ -177,11 +178,11 @@ impl Cache {
         self.arena.lock().free_offered_later(block, entry);
     }
 
-    /// Gives back the spares that were not needed for two seconds, unless all spares together are small. `now` is a
-    /// monotonic time in nanoseconds.
+    /// Gives back the spares that were not needed for two seconds, unless all spares together have at most [`KEEP`]
+    /// bytes. `now` is a monotonic time in nanoseconds.
     pub fn tidy(&mut self, now: u64) {
-        if self.spares.bytes() > KEEP && now >= self.period_ends {
-            self.period_ends = now.saturating_add(PERIOD);
+        if self.spares.bytes() > KEEP && now >= self.period_end {
+            self.period_end = now.saturating_add(IDLE_PERIOD);
             let unused = self.spares.end_period();
             self.give_back(unused);
         }
@@ -207,8 +208,8 @@ impl Cache {
         arena.tidy();
     }
 
-    /// Gives the free memory of the arena back to the file system, if there are more than `most` bytes of it. No other
-    /// process can free that memory.
+    /// Gives the free memory of the arena back to the file system, if there are more than `most` bytes of it. Evictors
+    /// cannot do that, because the arena's free memory is not offered.
     pub fn limit_idle(&self, most: u64) {
         let mut arena = self.arena.lock();
         if arena.idle() > most {
@@ -279,7 +280,7 @@ impl Cache {
 
 /// Rounds a length up by at most a sixteenth, so that messages of similar sizes fit into each other's blocks.
 fn with_headroom(len: usize) -> usize {
-    let step = 1 << len.max(16).ilog2() >> 4;
+    let step = (1 << len.max(16).ilog2()) / 16;
     len.checked_next_multiple_of(step).unwrap_or(len)
 }
 

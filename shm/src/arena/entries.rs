@@ -1,4 +1,5 @@
-//! The owner's files of [offers](crate::offer): which entries are free, and a handle to the entry of one block.
+//! The owner's side of the table of [offers](crate::offer). Each large block gets an entry in that table, through which
+//! other processes can evict the block. This file allocates the entries, and creates the files that contain them.
 
 use super::backing::Backing;
 use super::block::Block;
@@ -60,12 +61,12 @@ impl Entries {
         Some(OwnEntry { file, index, generation: fork_generation() })
     }
 
-    /// Frees an entry that the owner has taken back.
-    pub(super) fn give(&mut self, entry: OwnEntry) {
+    /// Frees an entry. Its block must no longer be offered or claimed.
+    pub(super) fn free(&mut self, entry: OwnEntry) {
         self.free.push((entry.file, entry.index));
     }
 
-    /// Whether an evictor may still store into a slot of one of the arena's rings.
+    /// Whether an evictor has claimed a sample, and so might still write to that sample's ring slot to retire it.
     pub(super) fn may_touch_a_ring(&self) -> bool {
         let mut all = self.files.iter().flat_map(|file| (0..count_in(file)).filter_map(|index| entry_in(file, index)));
         all.any(Entry::may_touch_a_ring::<Full>)

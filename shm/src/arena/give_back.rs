@@ -33,6 +33,7 @@ impl Arena {
             TakenBack::Whole => self.free(block),
             TakenBack::Empty => {
                 self.free(block);
+                // The evictor has released the pages that are entirely inside the block.
                 let page = page_size() as u64;
                 let pages =
                     Range { start: block.offset.next_multiple_of(page), end: (block.offset + block.len) / page * page };
@@ -41,7 +42,7 @@ impl Arena {
                 }
             }
         }
-        self.entries.give(entry);
+        self.entries.free(entry);
     }
 
     /// Frees a block after a delay: its content stays intact for one second. The first call to the arena after that
@@ -54,8 +55,8 @@ impl Arena {
         self.free_offered_later(block, None);
     }
 
-    /// Like [`free_later`](Self::free_later). After the delay other processes may evict the block, because an idle
-    /// owner makes no further call.
+    /// Like [`free_later`](Self::free_later). After the delay, other processes may also evict the block. That covers an
+    /// idle owner, which makes no call that would free it.
     pub(super) fn free_offered_later(&mut self, block: Block, entry: Option<OwnEntry>) {
         self.free_due();
         if let Some(entry) = entry.as_ref().and_then(OwnEntry::get) {
@@ -77,7 +78,7 @@ impl Arena {
             self.free_offered(block, Some(entry));
         }
         let due = self.deferred.iter().take_while(|(since, ..)| since.elapsed() >= self.grace).count();
-        // An evictor may be about to retire a sample in the old region of a ring.
+        // A due block may be the old region of a ring. It must not be reused while an evictor might write to its slots.
         if due == 0 || self.entries.may_touch_a_ring() {
             return;
         }
@@ -89,7 +90,8 @@ impl Arena {
                 self.free_offered(block, entry);
             }
         }
-        // Other processes could evict these blocks until now, and the owner may make no further call.
+        // Until now other processes could evict these blocks, but free memory is not offered. Release it at once,
+        // because the owner might stay idle from here on.
         if has_freed_large && self.check_not_forked().is_ok() {
             self.give_back(0);
         }

@@ -30,7 +30,6 @@ impl Pool {
         self.len - self.holes
     }
 
-    /// How many bytes are in allocated blocks.
     pub(super) fn in_use(&self) -> u64 {
         self.len - self.free
     }
@@ -66,7 +65,7 @@ impl Pool {
         self.fits(len).next()
     }
 
-    /// Like [`best_fit`](Self::best_fit), among the places that have no hole.
+    /// Like [`best_fit`](Self::best_fit), but skips candidates that overlap a hole.
     pub(super) fn best_fit_without_holes(&self, len: u64) -> Option<Block> {
         self.fits(len).find(|&block| self.holes_under(block).is_empty())
     }
@@ -75,7 +74,6 @@ impl Pool {
         self.by_size.range((len, 0, 0)..).map(move |&(_, segment, offset)| Block { segment, offset, len })
     }
 
-    /// Finds a block without a hole and takes it.
     pub(super) fn take_whole(&mut self, len: u64) -> Option<Block> {
         let block = self.best_fit_without_holes(len)?;
         self.take(block)
@@ -148,7 +146,7 @@ impl Pool {
         let mut found = Vec::new();
         for &(len, segment, start) in self.by_size.iter().rev().take_while(|&&(len, ..)| len >= page) {
             let inner = Range { start: start.next_multiple_of(page), end: (start + len) / page * page };
-            let Some(extents) = self.segments.get(&segment).filter(|_| inner.len() > 0) else { continue };
+            let Some(extents) = self.segments.get(&segment) else { continue };
             found.extend(extents.between_holes(inner).into_iter().map(|part| (segment, part)));
         }
         found
@@ -177,7 +175,6 @@ impl Pool {
 }
 
 impl Extents {
-    /// The parts of the range `inner` that are not holes.
     fn between_holes(&self, inner: Range) -> Vec<Range> {
         let mut parts = Vec::new();
         let mut at = inner.start;

@@ -10,12 +10,10 @@ pub(super) struct Range {
 }
 
 impl Range {
-    /// `len` bytes from `start` on.
     pub(super) fn new(start: u64, len: u64) -> Range {
         Range { start, end: start + len }
     }
 
-    /// The length of the range in bytes.
     pub(super) fn len(self) -> u64 {
         self.end.saturating_sub(self.start)
     }
@@ -46,7 +44,6 @@ impl Ranges {
         self.touching_before(part.start).filter(|range| range.end >= part.end)
     }
 
-    /// Whether any byte of `part` is in the set.
     pub(super) fn overlaps(&self, part: Range) -> bool {
         self.0.range(..part.end).next_back().is_some_and(|(_, &end)| end > part.start)
     }
@@ -84,7 +81,6 @@ impl Ranges {
         Some(rest)
     }
 
-    /// All ranges, in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = Range> + '_ {
         self.0.iter().map(|(&start, &end)| Range { start, end })
     }

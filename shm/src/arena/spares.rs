@@ -1,11 +1,14 @@
 //! The free blocks (spares) of a [`Cache`](super::Cache), grouped by length. This file only does bookkeeping and
 //! touches no shared memory.
+//!
+//! The cache divides time into periods. At the end of each, it returns to the arena the spares that it did not need in
+//! that period.
 
 use super::block::Block;
 
 /// How many spares of a length are kept while that length is in use. A camera whose reader is sometimes late needs two:
 /// one for the image that waits to be read, and one for the image that is being read.
-const STEADY: usize = 2;
+const KEPT_WHILE_IN_DEMAND: usize = 2;
 
 /// A spare of up to this many bytes may serve any smaller request.
 const SMALL: u64 = 128;
@@ -42,7 +45,7 @@ impl Spares {
     /// Takes the shortest spare of at least `len` bytes, unless it is more than twice as long as needed.
     #[inline]
     pub(super) fn take(&mut self, len: u64) -> Option<Block> {
-        let (first, most) = (self.first_with(len), len.saturating_mul(2).max(SMALL));
+        let (first, most) = (self.first_at_least(len), len.saturating_mul(2).max(SMALL));
         let block = self.stacks[first..].iter_mut().take_while(|stack| stack.len <= most).find_map(Stack::pop)?;
         self.bytes -= block.len;
         Some(block)
@@ -50,7 +53,7 @@ impl Spares {
 
     /// Takes the longest spare that is too short for `len` bytes, if it has at least half that length.
     pub(super) fn take_outgrown(&mut self, len: u64) -> Option<Block> {
-        let first = self.first_with(len);
+        let first = self.first_at_least(len);
         let shorter = self.stacks[..first].iter_mut().rev();
         let block = shorter.take_while(|stack| stack.len >= len / 2).find_map(Stack::pop)?;
         self.bytes -= block.len;
@@ -78,7 +81,7 @@ impl Spares {
 
     #[inline]
     fn stack(&mut self, len: u64) -> &mut Stack {
-        let at = self.first_with(len);
+        let at = self.first_at_least(len);
         if self.stacks.get(at).is_none_or(|stack| stack.len != len) {
             self.stacks.insert(at, Stack { len, ..Stack::default() });
         }
@@ -99,7 +102,7 @@ impl Spares {
     pub(super) fn end_period(&mut self) -> Vec<Block> {
         let mut taken = Vec::new();
         for stack in &mut self.stacks {
-            let keep = if stack.in_demand { STEADY } else { 0 };
+            let keep = if stack.in_demand { KEPT_WHILE_IN_DEMAND } else { 0 };
             self.bytes -= stack.take_bottom(stack.untouched.saturating_sub(keep), &mut taken);
             stack.untouched = stack.blocks.len();
             stack.in_demand = false;
@@ -109,7 +112,7 @@ impl Spares {
 
     /// The index of the first stack whose blocks have `len` bytes or more.
     #[inline]
-    fn first_with(&self, len: u64) -> usize {
+    fn first_at_least(&self, len: u64) -> usize {
         // Most endpoints have blocks of one length.
         if self.stacks.first().is_none_or(|first| first.len >= len) {
             return 0;

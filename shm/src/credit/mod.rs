@@ -14,8 +14,8 @@
 //!    the writer's doorbell.
 //!
 //! So either the writer finds the acknowledgement before it sleeps, or the reader finds the wake-up request and rings.
-//! A writer may be parked before it finds out that it has no room. Then it executes a fence of its own between storing
-//! `wanted` and reading `acked`.
+//! If a writer is already parked when it runs out of room, the fence of parking comes too early. That writer executes
+//! an extra fence between storing `wanted` and reading `acked`.
 //!
 //! # When a process dies
 //! A reader that dies does not ring. The blocked writer checks for dead readers from time to time. If the writer dies,

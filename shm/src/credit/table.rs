@@ -1,9 +1,10 @@
 //! The table in which a reader acknowledges what it has read of each writer.
 //!
-//! The table is in the reader's own memory. A descriptor in the reader's cell of the registry gives its location, as if
-//! it were a ring with 64-byte slots. An entry has two words, `{key of the writer | acked}`. A writer's key is unique
-//! in the domain. Only the reader writes the table. A writer that has run out of room maps the table and reads its
-//! entry. If a writer has no entry, the reader has read none of its samples.
+//! The table is in the reader's own memory. A descriptor in the reader's cell of the registry gives its location. The
+//! descriptor has the format of a ring's, with one 64-byte line of the table for each slot. An entry has two words,
+//! `{key of the writer | acked}`. A writer's key is unique in the domain. Only the reader writes the table. A writer
+//! that has run out of room maps the table and reads its entry. If a writer has no entry, the reader has read none of
+//! its samples.
 //!
 //! If the reader dies between any two stores, the writer sees a sequence number that is too low, until the reader is
 //! reaped.
@@ -95,8 +96,8 @@ impl AckTable {
         Ok(())
     }
 
-    /// Records that the writer with this `key` has been read up to `sequence`. `index` is the position that the
-    /// writer's entry would have in a new table. `wanted` and the result are as for [`acknowledge`].
+    /// Records that the writer with this `key` has been read up to `sequence`. `index` is a hint: the writer's position
+    /// in the list that was last passed to `rebuild`. `wanted` and the result are as for [`acknowledge`].
     #[must_use = "a blocked writer is to be rung"]
     pub fn acknowledge(
         &self,

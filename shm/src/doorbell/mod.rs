@@ -13,11 +13,11 @@
 //! 1. A thread that wants to sleep *arms* the doorbell: it sets PARKED and clears RUNG. Then it executes a fence and
 //!    checks for work (pending marks, guard conditions, the interrupt flag). If there is none, it sleeps, but only
 //!    while the word is still what it was when armed.
-//! 2. A process that has made work rings: it stores the work, executes a fence and reads the word. If PARKED is
-//!    clear, nobody sleeps, and no system call is needed. If PARKED is set, it announces (counts the ring and sets
-//!    RUNG), wakes all sleepers, and then *settles*: it clears PARKED and RUNG, if the word is still what it announced.
-//!    Another process that rings before the doorbell is settled also announces and wakes. A process that rings
-//!    afterwards has nothing to do.
+//! 2. A process that has work for the sleepers rings: it stores the work, executes a fence and reads the word. If
+//!    PARKED is clear, nobody sleeps, and no system call is needed. If PARKED is set, it announces (counts the ring and
+//!    sets RUNG), wakes all sleepers, and then *settles*: it clears PARKED and RUNG, if the word is still what it
+//!    announced. Another process that rings before the doorbell is settled also announces and wakes. A process that
+//!    rings afterwards has nothing to do.
 //! 3. Only threads of the owning process set PARKED. A thread that was woken and wants to sleep again must arm again. A
 //!    thread that stops waiting clears PARKED only if no other thread of its process is parked here. [`Parking`] counts
 //!    them. Without that count the other threads would miss the next ring.

@@ -1,4 +1,5 @@
-//! The threads of one process that are parked at one doorbell.
+//! Lets several threads of a process park at one doorbell. They share the doorbell's PARKED bit: each thread sets the
+//! bit (*arms* the doorbell), and only the last one to leave may clear it (*disarms*).
 
 use super::word::Doorbell;
 use crate::futex::{self, Deadline, WaitEnd};
@@ -13,8 +14,8 @@ const DISARMING: u32 = 1 << 31;
 /// # Rules
 /// 1. A thread counts itself before it arms the doorbell. If it finds DISARMING in the count, it first waits for the
 ///    lock.
-/// 2. The last thread to leave clears PARKED, unless a ringer does that. It takes the lock, and sets DISARMING by a
-///    compare-and-swap that fails if any thread is counted. It clears PARKED, and then DISARMING.
+/// 2. The last thread to leave clears PARKED, unless a ringing process is about to clear it. It takes the lock, and
+///    sets DISARMING by a compare-and-swap that fails if any thread is counted. It clears PARKED, and then DISARMING.
 ///
 /// So PARKED is never cleared after a counted thread has set it, and a thread that was woken takes no lock.
 #[derive(Debug)]
@@ -62,10 +63,10 @@ impl Parking {
         drop(self.disarming.lock());
     }
 
-    /// `clear` clears PARKED.
+    /// Uncounts the calling thread. The last thread calls `clear`, which must clear PARKED.
     #[inline]
     pub(super) fn leave<S: Strength>(&self, doorbell: Doorbell<'_>, clear: impl FnOnce(Doorbell<'_>)) {
-        // AcqRel: the last thread sees the arming of those that have left. Otherwise PARKED might stay set for nothing.
+        // AcqRel: the last thread sees the arming of those that have left. Otherwise PARKED might stay set needlessly.
         if self.threads.fetch_sub(1, Ordering::AcqRel) == 1 && doorbell.is_armed() {
             self.disarm::<S>(doorbell, clear);
         }
@@ -112,7 +113,8 @@ impl Parked<'_> {
         (self.doorbell.word(), self.armed)
     }
 
-    /// Whether a sleep would end at once. The caller checks for work as after a sleep.
+    /// Whether the word has changed since it was armed, so that a sleep would return at once. The caller checks for
+    /// work as after a sleep.
     pub fn has_rung(&self) -> bool {
         self.doorbell.word().load(Ordering::Relaxed) != self.armed
     }

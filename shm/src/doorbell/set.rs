@@ -3,7 +3,7 @@
 //! # Rules
 //! 1. Each thread parks at one doorbell, given by its [`DoorbellId`]. Before it parks, it sets this doorbell's bit in
 //!    the mask of each endpoint for which it waits.
-//! 2. A process that has made work for an endpoint executes a fence, reads the endpoint's mask, and rings those
+//! 2. A process that has stored work for an endpoint executes a fence, reads the endpoint's mask, and rings those
 //!    doorbells. If it does not know which endpoint the work is for, it rings all doorbells of the context.
 //! 3. A bit stays in the mask after the wait. At worst that costs a needless ring.
 //!
@@ -70,11 +70,11 @@ impl<'a> Doorbells<'a> {
         self.wake_mask(u16::MAX)
     }
 
-    /// Wakes the threads that are parked at the doorbells whose bits are set in `names`. The caller must have stored
-    /// its work, executed `fence(SeqCst)`, and then read `names`.
+    /// Wakes the threads that are parked at the doorbells whose bits are set in `mask`. The caller must have stored
+    /// its work, executed `fence(SeqCst)`, and then read `mask`.
     #[inline]
-    pub fn wake_mask(&self, names: u16) -> bool {
-        let (mut left, mut woke) = (names, false);
+    pub fn wake_mask(&self, mask: u16) -> bool {
+        let (mut left, mut woke) = (mask, false);
         while left != 0 {
             woke |= self.at(DoorbellId(left.trailing_zeros() as u8)).wake_after_fence();
             left &= left - 1;

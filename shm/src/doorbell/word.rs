@@ -1,4 +1,8 @@
-//! The word of one [`Doorbell`]. The rules are in the documentation of [`doorbell`](super).
+//! The futex word of one [`Doorbell`]: `{rings:30 | RUNG | PARKED}`.
+//!
+//! A waiter *arms* the doorbell by setting PARKED, checks for work, and sleeps. A ringer that finds PARKED first
+//! *announces* the ring (it counts it and sets RUNG), then wakes the sleepers, and then clears both bits. The
+//! documentation of [`doorbell`](super) shows why no wake-up is lost.
 
 use crate::crash_point;
 use crate::futex;
@@ -89,10 +93,10 @@ impl<'a> Doorbell<'a> {
 
     #[inline]
     fn wake_with(&self, fence: impl FnOnce()) -> bool {
-        let Some(woken) = self.announce_with(fence) else { return false };
+        let Some(announced) = self.announce_with(fence) else { return false };
         crash_point!("doorbell.announced");
         futex::wake_all(self.0);
-        self.settle(woken);
+        self.settle(announced);
         true
     }
 
@@ -104,9 +108,9 @@ impl<'a> Doorbell<'a> {
         fence();
         let mut word = self.0.load(Ordering::Relaxed);
         while word & PARKED != 0 {
-            let woken = word.wrapping_add(ONE_RING) | RUNG;
-            match self.0.compare_exchange_weak(word, woken, Ordering::Relaxed, Ordering::Relaxed) {
-                Ok(_) => return Some(woken),
+            let announced = word.wrapping_add(ONE_RING) | RUNG;
+            match self.0.compare_exchange_weak(word, announced, Ordering::Relaxed, Ordering::Relaxed) {
+                Ok(_) => return Some(announced),
                 Err(now) => word = now,
             }
         }
@@ -115,8 +119,8 @@ impl<'a> Doorbell<'a> {
 
     /// The second half of a ring, after the wake: clears PARKED, unless the word has changed since the announcement.
     #[inline]
-    pub(crate) fn settle(&self, woken: u32) {
+    pub(crate) fn settle(&self, announced: u32) {
         // When this fails, a thread has armed or left, or another ringer has announced. That ringer then settles.
-        let _ = self.0.compare_exchange(woken, woken & !(PARKED | RUNG), Ordering::Relaxed, Ordering::Relaxed);
+        let _ = self.0.compare_exchange(announced, announced & !(PARKED | RUNG), Ordering::Relaxed, Ordering::Relaxed);
     }
 }

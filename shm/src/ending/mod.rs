@@ -1,19 +1,20 @@
-//! The end of a stream: the writer declares that no more samples follow, and a reader learns this only after the last
-//! sample.
+//! Two kinds of end that a writer can declare: the end of its stream, and the end of a day within the stream. A reader
+//! must notice either end only after it has read all earlier samples.
 //!
+//! # The end of a stream
 //! The protocol uses two words of the writer's registry cell: the ring's head, and a word with a bit that means
 //! "finished".
 //!
-//! # Rules
+//! ## Rules
 //! 1. The writer finishes once. After its last commit it sets the bit, and then notifies its readers as after a commit
-//!    (it executes a fence, marks itself as unread at each reader, and wakes them). It never commits again.
+//!    (it executes a fence, sets its unread mark at each reader, and wakes them). It never commits again.
 //! 2. A reader reads the bit first and the head second. If the bit is set, the head is the last one. The stream has
 //!    ended for this reader when it has read that far.
 //!
 //! So a reader never finds the end before the last sample. It does not miss the end either: the writer sets the
 //! reader's unread mark after the bit, and the mark makes the reader check again.
 //!
-//! # When the writer dies
+//! ## When the writer dies
 //! If the writer dies before it sets the bit, the stream is broken instead of finished. If it dies after that but
 //! before it sets the readers' unread marks, the process that cleans up after the writer sets them.
 //!
@@ -25,8 +26,7 @@
 //!
 //! ## Rules
 //! 1. To end a day, the writer stores its last committed sequence number as the end of the day, then stores the new
-//!    count, and then notifies its readers as after a commit (it executes a fence, marks itself as unread at each
-//!    reader, and wakes them).
+//!    count, and then notifies its readers as after a commit.
 //! 2. A reader loads the count first and an end second, so it finds the end of each counted day. If more than
 //!    [`KEPT_DAYS`] days have ended since, it finds the end of a later day instead, which is never a smaller number.
 //!
@@ -101,7 +101,6 @@ pub fn end_of(words: &[AtomicU64; WORDS], day: u64) -> u64 {
     end_word(words, day).load(Ordering::Relaxed)
 }
 
-/// The word with the end of a day.
 fn end_word(words: &[AtomicU64; WORDS], day: u64) -> &AtomicU64 {
     &words[1 + (day % KEPT_DAYS as u64) as usize]
 }

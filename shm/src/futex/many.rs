@@ -54,8 +54,8 @@ fn wait_many(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> WaitEnd
     let result = unsafe {
         libc::syscall(libc::SYS_futex_waitv, waiters.as_ptr(), words.len() as u32, 0_u32, until, libc::CLOCK_MONOTONIC)
     };
-    let unknown = matches!(std::io::Error::last_os_error().raw_os_error(), Some(libc::ENOSYS | libc::EPERM));
-    if result < 0 && unknown {
+    let is_unsupported = matches!(std::io::Error::last_os_error().raw_os_error(), Some(libc::ENOSYS | libc::EPERM));
+    if result < 0 && is_unsupported {
         NO_WAITV.store(true, Ordering::Relaxed);
         return poll_words(words, deadline);
     }

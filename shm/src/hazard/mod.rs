@@ -14,7 +14,7 @@
 //! # Rules
 //! 1. Only the context that owns the table writes to it. After its death the process that removes it sets all words to
 //!    0.
-//! 2. Which thread uses which word is known only inside the process. A [`HazardSlot`] is the right to one word.
+//! 2. The process tracks in its private memory which words are in use. A [`HazardSlot`] owns one word.
 //! 3. To read a chunk, a reader stores the chunk's id, executes a `SeqCst` fence, and then checks that the ring's slot
 //!    still names the chunk. If not, it clears the word, and has not touched the chunk.
 //! 4. After its last read of the chunk, the reader clears the word with `Release`. A loan (a sample that the user reads
@@ -100,7 +100,7 @@ impl<'a> HazardTable<'a> {
         self.acquire_leaving_free(RESERVED_FOR_READS)
     }
 
-    /// Acquires the first free hazard word, unless it is among the last `others`.
+    /// Acquires the first free hazard word, but never one of the last `others` words of the table.
     #[inline]
     fn acquire_leaving_free(&self, others: usize) -> Option<HazardSlot<'_>> {
         let usable = MAX_HAZARDS.min(self.words.len().saturating_sub(1));
@@ -119,7 +119,7 @@ impl<'a> HazardTable<'a> {
         }
     }
 
-    /// Ends a ticket of this table by clearing its hazard word. The writer may then reuse the chunk.
+    /// Clears and frees the hazard word of a [`HazardTicket`] from this table. The writer may then reuse the chunk.
     pub fn end(&self, ticket: HazardTicket) {
         if let Some(word) = self.words.get(ticket.index) {
             release(word, &self.taken, 1 << ticket.index);
@@ -170,7 +170,7 @@ impl HazardSlot<'_> {
     }
 }
 
-/// Gives a reader its hazard word. A reader asks only for a sample that has a chunk.
+/// Gives a reader its hazard word. A reader calls this only for a sample that has a chunk.
 pub trait Hazard {
     /// `None` if no word is free.
     fn slot(&self) -> Option<&HazardSlot<'_>>;
@@ -192,7 +192,6 @@ impl Drop for HazardSlot<'_> {
     }
 }
 
-/// Clears a hazard word and marks it as free.
 #[inline]
 fn release(word: &AtomicU64, taken: &AtomicU64, bit: u64) {
     // ORDERING(hazard.clear): Release: the reads of the chunk are over before its memory is used again. Pairs with

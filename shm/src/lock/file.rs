@@ -65,7 +65,7 @@ impl LockFile {
         Ok(LockFile { guarded: Guarded::open(open)? })
     }
 
-    /// Opens a lock file that may have been removed.
+    /// Opens a lock file again through a descriptor, which works even if the file was removed.
     ///
     /// # Errors
     /// The same as for [`open`](Self::open).
@@ -92,7 +92,7 @@ impl LockFile {
     /// # Errors
     /// This process is a forked child, or a system call fails (ENOLCK).
     pub fn try_exclusive(&self, byte: u64) -> io::Result<bool> {
-        self.set(libc::F_WRLCK, byte)
+        self.try_set_lock(libc::F_WRLCK, byte)
     }
 
     /// Takes a shared lock on one byte. Returns false if another open file holds the byte exclusively. This atomically
@@ -101,13 +101,13 @@ impl LockFile {
     /// # Errors
     /// The same as for [`try_exclusive`](Self::try_exclusive).
     pub fn try_shared(&self, byte: u64) -> io::Result<bool> {
-        self.set(libc::F_RDLCK, byte)
+        self.try_set_lock(libc::F_RDLCK, byte)
     }
 
     /// Releases the lock on one byte, if this `LockFile` holds one.
     pub fn unlock(&self, byte: u64) {
         // Unlocking fails only in a forked child, which has no lock to give up.
-        let _ = self.set(libc::F_UNLCK, byte);
+        let _ = self.try_set_lock(libc::F_UNLCK, byte);
     }
 
     /// Whether another open file holds a shared or exclusive lock on one byte. The locks of this `LockFile` do not
@@ -132,17 +132,17 @@ impl LockFile {
         Ok((i32::from(request.l_type) != libc::F_UNLCK).then_some(request.l_len))
     }
 
-    /// Whether the path still leads to this file: nobody has removed or replaced it, or its directory.
+    /// Whether the full path still leads to this file: nobody has removed or replaced it, or its directory.
     pub fn still_named(&self, dir: &DomainDir, name: &str) -> bool {
         dir.is_current() && self.is_named(dir, name)
     }
 
-    /// Whether this file has the name in `dir`, wherever that directory is now.
+    /// Like [`still_named`](Self::still_named), but ignores whether `dir` itself was moved or removed.
     pub fn is_named(&self, dir: &DomainDir, name: &str) -> bool {
         self.guarded.fd().is_ok_and(|fd| borrowed(fd, |file| dir.names_file(name, file)))
     }
 
-    fn set(&self, kind: libc::c_int, byte: u64) -> io::Result<bool> {
+    fn try_set_lock(&self, kind: libc::c_int, byte: u64) -> io::Result<bool> {
         let mut request = lock_request(kind, byte)?;
         match fcntl(self.guarded.fd()?, libc::F_OFD_SETLK, &mut request) {
             Ok(()) => Ok(true),

@@ -6,9 +6,9 @@
 //! # Rules
 //! 1. [`SLOTS`] lists the descriptors of all lock files that this process has open. An entry is the descriptor plus
 //!    one; 0 is an empty slot.
-//! 2. A thread holds [`BUSY`] while it opens or closes a lock file, or locks a [`ForkSafe`] value.
-//! 3. `fork` runs three handlers. `prepare` takes `BUSY` before the fork. So at the moment of the fork the list is
-//!    exact, and no `ForkSafe` value is locked. `parent` and `child` give `BUSY` back after it.
+//! 2. A thread holds [`FORK_LOCK`] while it opens or closes a lock file, or locks a [`ForkSafe`] value.
+//! 3. `fork` runs three handlers. `prepare` takes `FORK_LOCK` before the fork. So at the moment of the fork the list is
+//!    exact, and no `ForkSafe` value is locked. `parent` and `child` give `FORK_LOCK` back after it.
 //! 4. `child` also closes the listed descriptors. It uses only system calls and atomic operations, because nothing else
 //!    is safe in the child of a process with several threads.
 //!
@@ -27,7 +27,7 @@ use std::sync::Once;
 const MAX_LOCK_FILES: usize = 2560;
 
 static SLOTS: [AtomicI32; MAX_LOCK_FILES] = [const { AtomicI32::new(0) }; MAX_LOCK_FILES];
-static BUSY: Mutex<()> = Mutex::new(());
+static FORK_LOCK: Mutex<()> = Mutex::new(());
 static GENERATION: AtomicU32 = AtomicU32::new(0);
 static INSTALL: Once = Once::new();
 
@@ -45,7 +45,7 @@ pub fn fork_generation() -> u32 {
     GENERATION.load(Ordering::Relaxed)
 }
 
-/// Whether it was an ancestor of this process that got `generation` from [`fork_generation`].
+/// Whether this process was forked after [`fork_generation`] returned `generation`.
 #[inline]
 pub fn has_forked_since(generation: u32) -> bool {
     GENERATION.load(Ordering::Relaxed) != generation
@@ -63,7 +63,7 @@ impl Guarded {
     /// Opens a file with `open` and adds its descriptor to [`SLOTS`]. No fork can happen between the two steps.
     pub(super) fn open(open: impl FnOnce() -> io::Result<File>) -> io::Result<Guarded> {
         let generation = fork_generation();
-        let _busy = BUSY.lock();
+        let _fork_lock = FORK_LOCK.lock();
         let full =
             || io::Error::other(format!("this process has {MAX_LOCK_FILES} lock files open, the most it may have"));
         let slot = SLOTS.iter().position(|slot| slot.load(Ordering::Relaxed) == 0).ok_or_else(full)?;
@@ -88,7 +88,7 @@ impl Guarded {
 
 impl Drop for Guarded {
     fn drop(&mut self) {
-        let _busy = BUSY.lock();
+        let _fork_lock = FORK_LOCK.lock();
         if self.generation == fork_generation() {
             // Closing alone might leave the locks held for a moment: a child that another thread is starting with
             // posix_spawn, which runs no fork handler, has a copy of the descriptor until it executes its program.
@@ -126,18 +126,18 @@ impl<T> ForkSafe<T> {
     pub fn lock(&self) -> impl DerefMut<Target = T> + '_ {
         // The first call installs the fork handlers.
         fork_generation();
-        let busy = BUSY.lock();
-        Held { value: self.0.lock(), _busy: busy }
+        let fork_lock = FORK_LOCK.lock();
+        ForkSafeGuard { value: self.0.lock(), _fork_lock: fork_lock }
     }
 }
 
-struct Held<'a, T> {
-    // Declared first, so that the value is unlocked before `BUSY` is.
+struct ForkSafeGuard<'a, T> {
+    // Declared first, so that the value is unlocked before `FORK_LOCK` is.
     value: MutexGuard<'a, T>,
-    _busy: MutexGuard<'static, ()>,
+    _fork_lock: MutexGuard<'static, ()>,
 }
 
-impl<T> Deref for Held<'_, T> {
+impl<T> Deref for ForkSafeGuard<'_, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -145,19 +145,19 @@ impl<T> Deref for Held<'_, T> {
     }
 }
 
-impl<T> DerefMut for Held<'_, T> {
+impl<T> DerefMut for ForkSafeGuard<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
         &mut self.value
     }
 }
 
 extern "C" fn prepare() {
-    std::mem::forget(BUSY.lock());
+    std::mem::forget(FORK_LOCK.lock());
 }
 
 extern "C" fn parent() {
-    // SAFETY: `prepare` has locked `BUSY` in this thread, and has forgotten the guard.
-    unsafe { BUSY.force_unlock() };
+    // SAFETY: `prepare` has locked `FORK_LOCK` in this thread, and has forgotten the guard.
+    unsafe { FORK_LOCK.force_unlock() };
 }
 
 extern "C" fn child() {
@@ -170,6 +170,6 @@ extern "C" fn child() {
         }
     }
     GENERATION.fetch_add(1, Ordering::Relaxed);
-    // SAFETY: this thread is the copy of the one in which `prepare` has locked `BUSY`.
-    unsafe { BUSY.force_unlock() };
+    // SAFETY: this thread is the copy of the one in which `prepare` has locked `FORK_LOCK`.
+    unsafe { FORK_LOCK.force_unlock() };
 }

@@ -1,7 +1,7 @@
 //! Offers: how a context lets other processes free its large blocks, even while it is idle or stopped.
 //!
 //! The owner has an entry for each block of at least [`LARGE`] bytes, in a file that all processes may write. The owner
-//! offers the block whenever it does not write to it: as a sample, which readers may still want, or as a *spare*. A
+//! offers the block whenever it does not write to it: as a sample, which readers may still want, or as a spare. A
 //! process that needs memory, the evictor, claims the entry, and gives the block's pages back to the file system. One
 //! compare-and-swap decides whether the owner or the evictor gets the block, and neither waits.
 //!
@@ -15,18 +15,19 @@
 //!
 //! # Rules
 //! 1. The owner writes to a block, and to the other words of its entry, only in the state OWNED.
-//! 2. The owner counts a block that it cannot withdraw as gone. The arena uses its range again only after the evictor
-//!    has finished.
+//! 2. If the owner cannot withdraw an offer, it treats the block's content as lost. The arena uses its range again only
+//!    after the evictor has finished.
 //! 3. The evictor retires a sample in its ring slot, fences, and checks the hazards, exactly as the owner would. So
-//!    readers, of whatever release, cannot distinguish the two. If a reader holds the block, the evictor leaves a
-//!    SPARE.
+//!    readers, including those of older releases, see no difference. If a reader has a hazard on the block, the evictor
+//!    keeps the pages and sets the state to SPARE.
 //! 4. Before the owner moves a ring, it withdraws the ring's samples, and retires those that it cannot withdraw. It
-//!    frees the old region only while none of its entries is CLAIMED_SAMPLE. So the evictor's store always hits a slot.
+//!    frees the old region only while none of its entries is CLAIMED_SAMPLE. So an evictor that retires a sample never
+//!    writes to memory that was reused.
 //!
 //! # When a process dies
 //! The offers of a dead owner stay valid until its files are removed. A claim names its evictor, and the next evictor
-//! repeats the work of a dead one. If it cannot empty the block, it restores the dead evictor's claim. An evictor that
-//! is stopped keeps one block.
+//! repeats the work of a dead one. If it cannot empty the block, it restores the dead evictor's claim. A stopped
+//! evictor ties up only the one block that it has claimed.
 
 #[cfg(test)]
 mod models;
@@ -41,6 +42,7 @@ pub const LARGE: u64 = 32 << 10;
 /// The size of an entry in words.
 pub(crate) const ENTRY_WORDS: usize = 8;
 
+// The indices of an entry's words.
 const STATE: usize = 0;
 const BLOCK: usize = 1;
 const LEN: usize = 2;
@@ -50,6 +52,7 @@ const SEQUENCE: usize = 5;
 const SENDER: usize = 6;
 const ADDRESSEE: usize = 7;
 
+// The tags of a `State`.
 const OWNED: u64 = 0;
 const SAMPLE: u64 = 1;
 const SPARE: u64 = 2;
@@ -156,7 +159,7 @@ pub struct EvictableBlock {
     pub block: Location,
     /// The length of the block in bytes.
     pub len: u64,
-    /// When the owner last used the block, in ns of CLOCK_MONOTONIC. The block has to stay until then.
+    /// When the owner last used the block, in ns of CLOCK_MONOTONIC. A time in the future forbids eviction until then.
     pub used_at: u64,
     /// `None`: the block is a spare.
     pub sample: Option<Sample>,
@@ -169,7 +172,7 @@ impl EvictableBlock {
     }
 }
 
-/// What the owner gets when it wants a block back for good.
+/// The result of [`Entry::take_back`], which the owner calls before it frees a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TakenBack {
     /// The block with its pages.
@@ -189,7 +192,7 @@ impl Entry<'_> {
         State(self.0[STATE].load(S::TAKEN))
     }
 
-    fn change(self, from: State, to: State, order: Ordering) -> bool {
+    fn compare_and_swap(self, from: State, to: State, order: Ordering) -> bool {
         self.0[STATE].compare_exchange(from.0, to.0, order, Ordering::Relaxed).is_ok()
     }
 
@@ -204,7 +207,7 @@ impl Entry<'_> {
 
 /// The owner's operations.
 impl Entry<'_> {
-    /// Gives an entry that is OWNED to a block.
+    /// Stores which block the entry describes. The entry must be OWNED.
     pub(crate) fn describe(self, block: Location, len: u64) {
         self.store(BLOCK, block.word());
         self.store(LEN, len);
@@ -224,8 +227,8 @@ impl Entry<'_> {
         self.0[STATE].store(state.next(SAMPLE).0, S::GIVEN);
     }
 
-    /// Offers a block that the owner no longer uses. A block that is OWNED has to stay until `used_at`, if that is
-    /// given.
+    /// Offers a block that the owner no longer uses. If the entry is OWNED and `used_at` is given, the block must not
+    /// be evicted before that time.
     pub(crate) fn offer_spare<S: Strength>(self, used_at: Option<u64>) {
         let state = self.state::<S>();
         if state.tag() != OWNED {
@@ -242,7 +245,7 @@ impl Entry<'_> {
         let state = self.state::<S>();
         if state.tag() == SAMPLE {
             // If an evictor is faster, the block is gone, and the next `withdraw` finds that out.
-            self.change(state, state.next(SPARE), S::GIVEN);
+            self.compare_and_swap(state, state.next(SPARE), S::GIVEN);
         }
     }
 
@@ -251,7 +254,7 @@ impl Entry<'_> {
         let state = self.state::<S>();
         match state.tag() {
             OWNED => true,
-            SAMPLE | SPARE => self.change(state, state.with(OWNED, 0), S::TAKEN),
+            SAMPLE | SPARE => self.compare_and_swap(state, state.with(OWNED, 0), S::TAKEN),
             _ => false,
         }
     }
@@ -269,7 +272,6 @@ impl Entry<'_> {
         TakenBack::Empty
     }
 
-    /// Whether an evictor has claimed or emptied the block.
     pub(crate) fn is_evicted(self) -> bool {
         !matches!(self.state::<Full>().tag(), OWNED | SAMPLE | SPARE)
     }
@@ -303,7 +305,7 @@ impl Entry<'_> {
     /// evictor's process must be dead.
     pub(crate) fn claim<S: Strength>(self, offer: &EvictableBlock, evictor: u32) -> bool {
         let tag = if offer.sample.is_some() { CLAIMED_SAMPLE } else { CLAIMED_SPARE };
-        self.change(offer.state, offer.state.with(tag, evictor), S::TAKEN)
+        self.compare_and_swap(offer.state, offer.state.with(tag, evictor), S::TAKEN)
     }
 
     /// Ends a claim. The sample is retired by now.
@@ -320,7 +322,6 @@ impl Entry<'_> {
     }
 }
 
-/// The entry with this index among `words`.
 pub(crate) fn entry_at(words: &[AtomicU64], index: usize) -> Option<Entry<'_>> {
     words.get(index * ENTRY_WORDS..)?.first_chunk().map(Entry)
 }

@@ -1,24 +1,26 @@
 //! Read-ahead: a reader copies a long array out of a chunk while the writer is still copying it in.
 //!
 //! The writer has four words, which it alone writes. In them it opens a [`Transfer`]: where the array is, and how many
-//! of its bytes are written. The copy of a reader counts for nothing until the writer has confirmed that the transfer
-//! became a sample.
+//! of its bytes are written. A reader must not use its copy until the writer has confirmed that the transfer became a
+//! sample.
 //!
 //! # Rules
-//! 1. To open a transfer, the writer executes a fence, stores the array's place, and then a new number.
-//! 2. After each block it stores how many bytes are written, with `Release`. A reader copies no further.
-//! 3. After the commit it stores the transfer's number together with the sample's sequence number. Then it closes the
-//!    transfer, as it does if the sample fails. So a failed transfer is never confirmed, even if the next sample gets
-//!    the same chunk and the same sequence number.
-//! 4. A reader loads the number and the place, announces the chunk in a [hazard](crate::hazard) word, executes a fence,
-//!    and checks that this transfer is still open. So the place is that of this transfer. And the writer, which closes
-//!    before it retires the sample, finds the hazard.
+//! 1. To open a transfer, the writer executes a fence, stores the array's range, and then a new number.
+//! 2. The writer copies the array in blocks. After each block it stores how many bytes are written, with `Release`. A
+//!    reader copies no further.
+//! 3. To confirm the transfer, after the commit the writer stores the transfer's number together with the sample's
+//!    sequence number. Then it closes the transfer, as it does if the sample fails. So a failed transfer is never
+//!    confirmed, even if the next sample gets the same chunk and the same sequence number.
+//! 4. A reader loads the number and the range, announces the chunk in a [hazard](crate::hazard) word, executes a fence,
+//!    and checks that this transfer is still open. If it is, the range belongs to this transfer. The writer then also
+//!    finds the hazard, because it closes the transfer before it retires the sample.
 //! 5. A reader uses its copy only for the sample with which the transfer was confirmed.
 //!
 //! # When things go wrong
-//! The writer never waits for a reader, and a reader stops copying when it likes. A writer that dies leaves a transfer
+//! The writer never waits for a reader, and a reader may stop copying at any time. A writer that dies leaves a transfer
 //! that is never confirmed, in words that the next owner of its slot clears. The chunk of a failed transfer is freed
-//! without a check for hazards, so a reader may copy one block of other bytes, which it never uses.
+//! without a check for hazards, so a reader might copy one block of unrelated bytes. That is harmless, because the
+//! transfer is never confirmed.
 
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -36,19 +38,19 @@ const PROGRESS: usize = 0;
 /// The [`ChunkRef`].
 const CHUNK: usize = 1;
 /// `{start in the body:32 | length:32}`.
-const PLACE: usize = 2;
+const ARRAY_RANGE: usize = 2;
 /// `{number:32 | low half of the sequence number:32}` of the last transfer that became a sample.
 const CONFIRMED: usize = 3;
 
 /// The fences and memory orders of the protocol. A loom model overrides one of them, to show that it is needed.
 pub trait Strength {
     /// The order of each store to the progress of an open transfer.
-    // ORDERING(ahead.block): Release: a reader that sees this progress sees the place and the bytes. Pairs with
+    // ORDERING(ahead.block): Release: a reader that sees this progress sees the range and the bytes. Pairs with
     // `written_of`.
     const WRITTEN: Ordering = Ordering::Release;
 
-    /// The writer calls this after closing one transfer, before it stores the place of the next.
-    // ORDERING(ahead.open): pairs with `announced`: a reader that saw the new place sees that its transfer is closed.
+    /// The writer calls this after closing one transfer, before it stores the range of the next.
+    // ORDERING(ahead.open): pairs with `announced`: a reader that saw the new range sees that its transfer is closed.
     fn reopened() {
         fence(Ordering::Release);
     }
@@ -94,7 +96,7 @@ impl<'a, S: Strength> Transfers<'a, S> {
         let number = high(self.words[PROGRESS].load(Ordering::Relaxed)).wrapping_add(1);
         S::reopened();
         self.words[CHUNK].store(chunk.word(), Ordering::Relaxed);
-        self.words[PLACE].store(pack(array.start as u32, array.len() as u32), Ordering::Relaxed);
+        self.words[ARRAY_RANGE].store(pack(array.start as u32, array.len() as u32), Ordering::Relaxed);
         self.words[PROGRESS].store(pack(number, 1), S::WRITTEN);
         crash_point!("ahead.opened");
         OpenTransfer { transfers: self, number }
@@ -106,12 +108,12 @@ impl<'a, S: Strength> Transfers<'a, S> {
         let number = high(self.words[PROGRESS].load(Ordering::Relaxed));
         self.written_of(number)?;
         let chunk = ChunkRef::checked(self.words[CHUNK].load(Ordering::Relaxed))?;
-        let place = self.words[PLACE].load(Ordering::Relaxed);
+        let range = self.words[ARRAY_RANGE].load(Ordering::Relaxed);
         let announcement = hazard.announce(chunk.id(owner_ctx))?;
         S::announced();
         self.written_of(number)?;
-        let start = high(place) as usize;
-        let transfer = Transfer { number, chunk, array: start..start + place as u32 as usize };
+        let start = high(range) as usize;
+        let transfer = Transfer { number, chunk, array: start..start + range as u32 as usize };
         Some(HeldTransfer { transfers: self, transfer, _announcement: announcement })
     }
 
@@ -136,7 +138,7 @@ pub struct OpenTransfer<'a, S: Strength = Full> {
 }
 
 impl<S: Strength> OpenTransfer<'_, S> {
-    /// Lets readers copy the first bytes of the array.
+    /// Lets readers copy the first `written` bytes of the array.
     pub fn advance(&self, written: usize) {
         self.transfers.words[PROGRESS].store(pack(self.number, written as u32 + 1), S::WRITTEN);
         crash_point!("ahead.advanced");
@@ -162,7 +164,7 @@ pub struct HeldTransfer<'a, S: Strength = Full> {
 }
 
 impl<S: Strength> HeldTransfer<'_, S> {
-    /// The transfer, as the writer has described it. The reader has to check the place against its mapping.
+    /// The transfer, as the writer has described it. The reader has to check the range against its mapping.
     pub fn transfer(&self) -> &Transfer {
         &self.transfer
     }

@@ -1,11 +1,12 @@
-//! Responses: a service has a ring of its own for each client, and one table that leads to all of them.
+//! The table of a service's response rings. A service has one ring for each client, and a client searches the table for
+//! its own.
 //!
-//! The table is in the service's memory. An entry has 64 bytes,
-//! `{name of the client: 2 words | head | ring descriptor | in use | 0 0 0}`. A client's name has 16 bytes and is
-//! unique in the whole domain. A word in the service's cell of the registry says where the table is, as if it were a
-//! ring of such entries. An entry keeps its index when the table grows.
+//! The table is in the service's memory. An entry has 64 bytes, `{name of the client: 2 words | head | ring descriptor
+//! | in use | 0 0 0}`. A client's name has 16 bytes and is unique in the whole domain. A descriptor in the service's
+//! hot cell locates the table. It has the format of a ring's descriptor, with entries for slots. An entry keeps its
+//! index when the table grows.
 //!
-//! A publisher with keys has such a table too, with a ring for each key.
+//! A publisher with keys has such a table too, with a ring for each key. There an entry's name identifies the key.
 //!
 //! Only the service writes the table. If it dies between any two stores, a client sees an entry that is not in use, or
 //! a head from before the response.
@@ -22,7 +23,7 @@ const RING: usize = 3;
 const IN_USE: usize = 4;
 /// How often a client retries because the table was replaced. No table is replaced that often, because each replacement
 /// doubles the table.
-const MAX_MOVES: usize = 32;
+const MAX_RETRIES: usize = 32;
 /// The most entries that a client searches. A larger table is a sign of a broken peer.
 const MAX_ENTRIES: u64 = 1 << 16;
 
@@ -44,10 +45,11 @@ trait Strength {
         fence(Ordering::Release);
     }
 
-    // ORDERING(responses.table): Acquire; pairs with `replaced`: what was read of an old table shows that it has been
-    // replaced. ORDERING(responses.entry): Acquire: the name comes before the entry's use, and the head that goes with
-    // it after. Pairs with ResponseTable::enter. ORDERING(ring.head): Acquire: the responses up to the head come before
-    // it. Pairs with ResponseTable::commit.
+    // ORDERING(responses.table): Acquire; pairs with `replaced`: a client that read reused memory of an old table sees
+    // that it was replaced.
+    // ORDERING(responses.entry): Acquire: a client that sees an entry in use sees its name, and one that sees the name
+    // sees its head. Pairs with ResponseTable::enter.
+    // ORDERING(ring.head): Acquire: a client that sees the head sees the responses. Pairs with ResponseTable::commit.
     const SEEN: Ordering = Ordering::Acquire;
 }
 
@@ -82,7 +84,7 @@ impl ResponseTable {
         desc_word: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
-        let larger = ResponseTable::grown(arena, old)?;
+        let larger = ResponseTable::alloc_doubled(arena, old)?;
         crash_point!("responses.table_copied");
         if let Some(desc) = larger.descriptor() {
             desc_word.store(desc.word(), S::NAMED);
@@ -162,7 +164,10 @@ impl ResponseTable {
         committed
     }
 
-    fn grown(arena: &mut impl BlockAllocator, old: Option<&ResponseTable>) -> Result<ResponseTable, AllocError> {
+    fn alloc_doubled(
+        arena: &mut impl BlockAllocator,
+        old: Option<&ResponseTable>,
+    ) -> Result<ResponseTable, AllocError> {
         let log2_capacity = old.map_or(2, |old| old.log2_capacity + 1);
         let block = arena.alloc(ENTRY_BYTES << log2_capacity)?;
         let table = ResponseTable {
@@ -198,6 +203,7 @@ fn words_of(client: [u8; 16]) -> (u64, u64) {
 /// A client's entry in a service's table.
 pub struct Entry<'a> {
     words: &'a [AtomicU64],
+    /// The table's descriptor when the entry was found.
     table: u64,
 }
 
@@ -228,7 +234,7 @@ impl Entry<'_> {
     }
 }
 
-/// The table that a peer's word locates at one moment.
+/// A peer's table, as its descriptor located it at one moment.
 pub struct TableView<'a> {
     words: &'a [AtomicU64],
     table: u64,
@@ -288,7 +294,7 @@ fn find_head_with<'a, S: Strength>(
     client: [u8; 16],
     hint: &mut usize,
 ) -> Option<(Entry<'a>, u64)> {
-    for _ in 0..MAX_MOVES {
+    for _ in 0..MAX_RETRIES {
         let table = desc_word.load(Ordering::Relaxed);
         let found =
             find_entry::<S>(segments, desc_word, client, hint).map(|entry| (entry.words[HEAD].load(S::SEEN), entry));
@@ -299,7 +305,6 @@ fn find_head_with<'a, S: Strength>(
     None
 }
 
-/// Finds the entry of `client`.
 #[inline(always)]
 fn find_entry<'a, S: Strength>(
     segments: &'a (impl Segments + ?Sized),

@@ -1,4 +1,6 @@
 //! Publishing a sample: reserve room for it, write it, commit it.
+//!
+//! A slot's state word is a seqlock: it is odd while the slot is written. The sample is published when the head moves.
 
 use super::memory::BlockAllocator;
 use super::reservation::Reservation;
@@ -30,7 +32,7 @@ impl<S: Strength> Writer<S> {
     /// shared memory.
     #[inline(always)]
     pub fn reserve_chunk(&mut self, arena: &mut impl BlockAllocator, size: usize) -> Result<Reservation, AllocError> {
-        let Ok(short) = u32::try_from(size) else {
+        let Ok(size_u32) = u32::try_from(size) else {
             return Err(too_large(size, u64::from(u32::MAX)));
         };
         // `limbo` lists the chunks of old samples that readers still hold. Reserve room in it now, so that a later
@@ -41,7 +43,7 @@ impl<S: Strength> Writer<S> {
             arena.free(block);
             return Err(too_large(size, u64::from(u32::MAX)));
         }
-        Ok(Reservation { size: short, skip: 0, block: Some(block) })
+        Ok(Reservation { size: size_u32, skip: 0, block: Some(block) })
     }
 
     /// Publishes a sample and returns its sequence number.
@@ -88,7 +90,6 @@ impl<S: Strength> Writer<S> {
         Ok(seq)
     }
 
-    /// Writes the sample into its slot.
     #[inline(always)]
     fn fill(&self, seq: u64, reservation: &Reservation, meta: SlotMeta, inline: &[u8]) {
         let (chunk, body) = match reservation.block.and_then(chunk_ref) {
@@ -135,6 +136,7 @@ fn store_bytes(words: &[AtomicU64], bytes: &[u8]) {
         return;
     }
     if let Some(word) = words.get(bytes.len() / 8) {
+        // If there are 8 bytes or more, load the last 8 at once and shift out those that are stored already.
         let last = match bytes.last_chunk() {
             Some(end) => u64::from_le_bytes(*end) >> (64 - 8 * rest.len()),
             None => rest.iter().rev().fold(0, |last, byte| last << 8 | u64::from(*byte)),

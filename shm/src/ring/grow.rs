@@ -1,5 +1,5 @@
 //! Growing a ring: it starts small, and moves to a region of twice the size when the next sample would overwrite one
-//! that the writer still keeps.
+//! that the writer still keeps. Shrinking is the same move, to a smaller region.
 
 use super::desc::RingDesc;
 use super::memory::BlockAllocator;
@@ -22,7 +22,7 @@ impl<S: Strength> Writer<S> {
     #[inline(always)]
     pub fn make_room(&mut self, arena: &mut impl BlockAllocator, desc: &AtomicU64) -> Result<(), AllocError> {
         if self.is_full() {
-            self.grow_slow(arena, desc, self.next_log2())?;
+            self.move_slow(arena, desc, self.next_log2_capacity())?;
         }
         Ok(())
     }
@@ -37,7 +37,7 @@ impl<S: Strength> Writer<S> {
     #[inline]
     pub fn growth(&self) -> u64 {
         if self.is_full() {
-            (self.stride as u64) << self.next_log2()
+            (self.stride as u64) << self.next_log2_capacity()
         } else {
             0
         }
@@ -50,20 +50,19 @@ impl<S: Strength> Writer<S> {
     pub fn shrink(&mut self, arena: &mut impl BlockAllocator, desc: &AtomicU64) -> Result<(), AllocError> {
         let log2_capacity = (self.kept + 1).next_power_of_two().ilog2().max(FIRST_LOG2);
         if self.region.as_ref().is_some_and(|region| log2_capacity < region.capacity().ilog2()) {
-            self.grow_slow(arena, desc, log2_capacity)?;
+            self.move_slow(arena, desc, log2_capacity)?;
         }
         Ok(())
     }
 
-    /// The base-2 logarithm of the capacity to which a full ring grows.
-    fn next_log2(&self) -> u32 {
+    fn next_log2_capacity(&self) -> u32 {
         self.region.as_ref().map_or(FIRST_LOG2, |region| region.capacity().ilog2() + 1)
     }
 
     /// Moves the ring to a new region. If the process dies before the descriptor is stored, readers see no change. If
     /// it dies after that, both regions are intact.
     #[cold]
-    fn grow_slow(
+    fn move_slow(
         &mut self,
         arena: &mut impl BlockAllocator,
         desc: &AtomicU64,
@@ -97,7 +96,7 @@ impl<S: Strength> Writer<S> {
     /// Gives each slot of a new region the state that it would have if the ring had always been that large.
     fn prepare(&self, region: &Region, log2_capacity: u32) {
         for index in 0..1 << log2_capacity {
-            self.prepare_slot(region.slot(index), last_in(index, self.head, log2_capacity));
+            self.prepare_slot(region.slot(index), last_sample_in_slot(index, self.head, log2_capacity));
         }
     }
 
@@ -119,7 +118,7 @@ impl<S: Strength> Writer<S> {
 }
 
 /// The last sample up to `head` that belongs in the slot with this index. `None` if there is none yet.
-fn last_in(index: u64, head: u64, log2_capacity: u32) -> Option<u64> {
+fn last_sample_in_slot(index: u64, head: u64, log2_capacity: u32) -> Option<u64> {
     let back = head.wrapping_sub(index) & ((1 << log2_capacity) - 1);
     head.checked_sub(back).filter(|&seq| seq > 0)
 }

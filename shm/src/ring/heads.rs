@@ -1,4 +1,4 @@
-//! How a writer that publishes and a reader that joins do not miss each other.
+//! Loading the heads of rings, in such a way that a joining reader misses no sample that is published meanwhile.
 //!
 //! The generation of a topic changes when a reader joins. The writer commits a sample, executes a fence, and then loads
 //! the generation. The reader changes the generation, executes a fence, and then loads the head. So at least one of the
@@ -40,7 +40,8 @@ pub fn plausible(head: u64) -> u64 {
 ///
 /// This loads all heads once, and then all of them again. Heads only grow, so a head that is the same in both rounds
 /// did not change in between. If that holds for all of them, they all had these values at the moment between the
-/// rounds. So if the writer published something before one of these heads, the other heads include it.
+/// rounds. So the result is a consistent snapshot: if it includes a sample, it includes all earlier samples of the
+/// writer in every ring.
 pub fn heads_at_once(heads: &[&AtomicU64]) -> Option<Vec<u64>> {
     heads_with::<Full>(heads)
 }

@@ -24,7 +24,7 @@ pub trait BlockAllocator {
     fn min_offered(&self) -> u64 {
         LARGE
     }
-    /// Notes that the sample in a block is retired, although the block cannot be freed yet.
+    /// Records that the sample in a block is retired, although the block cannot be freed yet.
     fn retired(&self, _block: Block) {}
     /// Ends the offer of a block. Returns false if another process has evicted the block.
     fn withdraw(&self, _block: Block) -> bool {

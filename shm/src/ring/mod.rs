@@ -70,7 +70,7 @@
 //! 4. A reader reads samples only up to a head that it has loaded with Acquire. It loads the descriptor, checks that
 //!    the state says "n committed", copies the words, executes a fence, and checks that descriptor and state are
 //!    unchanged. A state of a later sample, or "n retired", means Lapped: the sample is gone permanently. Any other
-//!    state means NotYet, and the reader keeps its place.
+//!    state means NotYet, and the reader tries the same sample again later.
 //! 5. A reader reads a chunk only under a hazard ([`crate::hazard`]). It announces the chunk, executes a fence, and
 //!    checks that descriptor and state are unchanged. From then on the writer neither changes nor frees the chunk,
 //!    until the hazard is cleared.

@@ -8,9 +8,9 @@ use crate::offer::{Location, Route, Sample};
 use crate::sync::{AtomicU64, Ordering};
 
 impl<S: Strength> Writer<S> {
-    /// Offers the large samples that were committed, or have moved, since the last call. Readers must be able to find
-    /// the ring's current descriptor by now. `is_in_use` gets the id of a chunk, and returns whether the owner's
-    /// process reads that chunk without a hazard.
+    /// Offers the large samples that were committed since the last call, or all of them if the ring has moved to a new
+    /// region. The ring's current descriptor must already be visible to readers. `is_in_use` gets the id of a chunk,
+    /// and returns whether the owner's process reads that chunk without a hazard.
     #[inline]
     pub fn offer(&mut self, arena: &impl BlockAllocator, route: Route, is_in_use: impl Fn(u64) -> bool) {
         let offered = std::mem::replace(&mut self.offered, self.head);
@@ -34,14 +34,15 @@ impl<S: Strength> Writer<S> {
 
     /// Makes the next [`offer`](Self::offer) include the chunk with this id, which is no longer in use.
     pub fn offer_again(&mut self, id: u64) {
-        let is_it = |block| chunk_ref(block).is_some_and(|chunk| chunk.id(self.owner_ctx) == id);
-        if let Some((sequence, _)) = self.chunks.iter().rev().find(|(_, block)| is_it(*block)) {
+        let has_id = |block| chunk_ref(block).is_some_and(|chunk| chunk.id(self.owner_ctx) == id);
+        if let Some((sequence, _)) = self.chunks.iter().rev().find(|(_, block)| has_id(*block)) {
             self.offered = self.offered.min(sequence - 1);
         }
     }
 
-    /// Ends all offers, because they name slots of a region that the ring is about to leave. An evictor may retire its
-    /// sample only in that region, so the writer retires such a sample before the slots are copied.
+    /// Withdraws all offers before the ring moves, because they refer to slots of the old region. If an evictor has
+    /// already claimed a sample, it retires only the old slot. So the writer retires that sample itself, before it
+    /// copies the slots.
     pub(super) fn withdraw_offers(&mut self, arena: &impl BlockAllocator) {
         self.offered = 0;
         for &(sequence, block) in self.chunks.iter().rev() {

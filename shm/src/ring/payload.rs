@@ -83,17 +83,16 @@ impl<'a> Payload<'a> {
         view.bytes_ptr(offset, len).map(|ptr| Self { ptr, len, memory: PhantomData })
     }
 
-    /// Like [`in_view`](Self::in_view), but also `None` if the file has lost pages. A truncation takes the last page of
-    /// the bytes with any other, so this touches that page.
+    /// Like [`in_view`](Self::in_view), but also `None` if the file has lost pages. To find that out, this reads the
+    /// last byte: if a truncation has removed any of the pages, it has removed the last one.
     #[inline]
     pub fn in_whole_view(view: &'a View, offset: usize, len: usize) -> Option<Self> {
         let payload = Self::in_view(view, offset, len)?;
         if let Some(last) = len.checked_sub(1) {
-            // SAFETY: the byte is mapped, and any value is valid. If its page is gone, the handler of the fault maps
-            // zeros.
+            // SAFETY: the byte is mapped, and any value is valid. If its page is gone, the SIGBUS handler maps zeros.
             unsafe { payload.ptr.add(last).read_volatile() };
         }
-        // The handler runs in this thread, between the read and the check.
+        // The SIGBUS handler runs in this thread and records the loss, so the check must stay after the read.
         std::sync::atomic::compiler_fence(std::sync::atomic::Ordering::SeqCst);
         view.is_whole().then_some(payload)
     }
@@ -153,7 +152,7 @@ impl<'a> From<&'a [u8]> for Payload<'a> {
     }
 }
 
-/// A sample that its writer leaves unchanged until the loan is dropped. The loan borrows no mapping:
+/// A sample that its writer leaves unchanged until the loan is dropped. The loan does not borrow the writer's segments:
 /// [`Segments::body_of`](super::Segments::body_of) finds the body.
 pub struct Loan<'a> {
     pub(super) meta: SlotMeta,

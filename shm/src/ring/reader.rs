@@ -1,5 +1,10 @@
 //! Reading a sample from a ring. The ring is in the memory of another process, so every value in it is checked. The
 //! reader announces a chunk in a hazard word, so that the writer does not reuse the chunk meanwhile.
+//!
+//! A slot is a seqlock: the reader copies it, and then checks that the slot's state and the ring's descriptor are
+//! unchanged. A changed descriptor means that the ring has moved to another region, and the read is retried there.
+//!
+//! Start at [`read`]. [`preview`] and [`copy_start`] are for observers, which have no hazard words.
 
 use super::desc::{ChunkRef, RingDesc};
 use super::payload::{Buffer, InlineBuf, Loan, LoanedBody, Payload};
@@ -78,10 +83,11 @@ impl Miss {
 /// The slot of the wanted sample, with the descriptor through which it was found.
 struct SlotLookup<'a> {
     desc: &'a AtomicU64,
+    /// The value of `desc` when the slot was found.
     word: u64,
     slot: Slot<'a>,
     seq: u64,
-    inline: usize,
+    inline_capacity: usize,
 }
 
 impl<'a> SlotLookup<'a> {
@@ -96,7 +102,7 @@ impl<'a> SlotLookup<'a> {
             return Err(Miss::invalid("the sequence number is out of range"));
         }
         // ORDERING(ring.move): Acquire: the copied slots of a new region are seen with its descriptor. Pairs with
-        // `Writer::grow`.
+        // `Writer::move_slow`.
         let word = desc.load(Ordering::Acquire);
         let Some(ring) = RingDesc::checked(word) else {
             return Err(Miss::Final(ReadError::NotYet));
@@ -105,7 +111,7 @@ impl<'a> SlotLookup<'a> {
         let Some(slot) = at.and_then(Slot::new) else {
             return Err(unless_moved::<S>(desc, word, ReadError::Invalid("the ring is outside its owner's memory")));
         };
-        Ok(SlotLookup { desc, word, slot, seq, inline: ring.stride() - HEADER })
+        Ok(SlotLookup { desc, word, slot, seq, inline_capacity: ring.stride() - HEADER })
     }
 
     /// Finds the slot, and checks that it holds the sample.
@@ -128,6 +134,7 @@ impl<'a> SlotLookup<'a> {
     fn has_body<S: Strength>(&self) -> Result<bool, Miss> {
         // ORDERING(ring.slot): Acquire, as in `open`.
         let state = self.slot.state().load(Ordering::Acquire);
+        // `Final` means that the ring has not moved, so `state` is valid. Any other state than these two is `Lapped`.
         match unless_moved::<S>(self.desc, self.word, ReadError::Lapped) {
             Miss::Final(_) if state == committed(self.seq) => Ok(true),
             Miss::Final(_) if state == retired(self.seq) => Ok(false),
@@ -152,11 +159,12 @@ impl<'a> SlotLookup<'a> {
     #[inline(always)]
     fn copy<S: Strength>(&self, buf: &mut impl Buffer) -> Result<(SlotMeta, BodyLocation), Miss> {
         let header = Header::load(self.slot.header);
-        let location = header.location(self.inline);
+        let location = header.location(self.inline_capacity);
         match location {
             Ok(BodyLocation::Chunk(..)) => {}
             Ok(BodyLocation::Inline(len)) => {
-                // The body of a slot has an even number of words. The compiler does not unroll a loop of atomic loads.
+                // Copy two words per iteration, because the compiler does not unroll a loop of atomic loads. The body
+                // of a slot has an even number of words, so rounding up stays inside it.
                 let count = len.div_ceil(16) * 2;
                 for (to, from) in buf.room(count).chunks_exact_mut(2).zip(self.slot.body[..count].chunks_exact(2)) {
                     to[0] = from[0].load(Ordering::Relaxed);
@@ -178,7 +186,7 @@ impl<'a> SlotLookup<'a> {
         self.unchanged()
     }
 
-    /// The body in a chunk that the reader has announced.
+    /// Returns the body in a chunk, if the slot is still unchanged. The caller has set a hazard on the chunk.
     #[inline]
     fn announced<'s, S: Strength>(
         &self,
@@ -274,7 +282,7 @@ pub(super) fn preview_with<S: Strength>(
     Some(Preview { meta: header.meta, size: header.size, start })
 }
 
-/// Copies up to `limit` bytes from the start of sample `seq`, as [`preview`] copies eight. `None` if its body is gone.
+/// Like [`preview`], but copies up to `limit` bytes from the start of the body. `None` if its body is gone.
 pub fn copy_start(segs: &(impl Segments + ?Sized), desc: &AtomicU64, seq: u64, limit: usize) -> Option<Vec<u8>> {
     let copy = |words: &[AtomicU64], within, length: usize| {
         let mut start = vec![0; length.min(limit)];
@@ -295,7 +303,7 @@ fn observe<S: Strength, T>(
         let lookup = SlotLookup::find::<S>(segs, desc, seq)?;
         let had_body = lookup.has_body::<S>()?;
         let header = Header::load(lookup.slot.header);
-        let location = header.location(lookup.inline);
+        let location = header.location(lookup.inline_capacity);
         let is_inline = matches!(location, Ok(BodyLocation::Inline(_)));
         let copied = match location {
             Ok(BodyLocation::Inline(length)) => copy(lookup.slot.body, 0, length),
@@ -403,7 +411,8 @@ pub fn read_loan<'a>(
 ) -> Result<Loan<'a>, ReadError> {
     let mut buf = Vec::new();
     let (meta, located) = retrying(|| locate::<Full>(segs, desc, owner_ctx, seq, &hazard, &mut buf))?;
-    // The loan keeps the hazard slot, which clears the word when the loan is dropped.
+    // Dropping the announcement would clear the hazard word now. The loan keeps the hazard slot instead, which clears
+    // the word when the loan is dropped.
     let located = std::mem::ManuallyDrop::new(located);
     Ok(match *located {
         Located::Buffer(len) => Loan { meta, len, body: LoanedBody::Copy(buf) },

@@ -55,12 +55,13 @@ impl<S: Strength> Writer<S> {
     fn release_oldest(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         let Some((_, block)) = self.chunks.pop_front() else { return };
         self.kept_bytes -= block.len;
+        // The fence between retiring the slot and reading the hazards.
         S::retired();
         self.reclaim(arena, hazard_held);
-        self.free_or_keep(arena, block, hazard_held);
+        self.free_or_put_in_limbo(arena, block, hazard_held);
     }
 
-    fn free_or_keep(
+    fn free_or_put_in_limbo(
         &mut self,
         arena: &mut impl BlockAllocator,
         block: Block,

@@ -9,7 +9,7 @@ pub const HEADER: usize = 48;
 pub(super) const HEADER_WORDS: usize = HEADER / 8;
 /// The longest inline body in words.
 pub(super) const MAX_INLINE_WORDS: usize = (MAX_STRIDE - HEADER) / 8;
-/// All sequence numbers are below this, so that a state word has room for one and for two flags.
+/// All sequence numbers are below this, so that a state word has room for a sequence number and two flags.
 pub const MAX_SEQUENCE: u64 = 1 << 62;
 
 const WRITING: u64 = 1;
@@ -30,13 +30,11 @@ pub struct SlotMeta {
     pub encapsulation: u32,
 }
 
-/// The state of a slot that holds sample `seq`.
 #[inline]
 pub(super) fn committed(seq: u64) -> u64 {
     seq << 1
 }
 
-/// The state of a slot while sample `seq` is being written.
 #[inline]
 pub(super) fn writing(seq: u64) -> u64 {
     seq << 1 | WRITING
@@ -48,7 +46,8 @@ pub(super) fn retired(seq: u64) -> u64 {
     RETIRED | seq << 1
 }
 
-/// Like [`retired`], for a slot of a grown ring's new memory, into which the sample's header was never copied.
+/// Like [`retired`], for a sample that was already retired when the ring moved to a new region. Its header was not
+/// copied, so bit 0 marks the header as invalid.
 pub(super) fn left_behind(seq: u64) -> u64 {
     retired(seq) | 1
 }
@@ -67,10 +66,10 @@ pub(super) enum SlotStatus {
 /// Interprets a slot's state for a reader that wants sample `seq`. Every value is valid input, because a peer wrote it.
 #[inline]
 pub(super) fn classify(state: u64, seq: u64) -> SlotStatus {
-    let (of, gone) = ((state & !RETIRED) >> 1, state & RETIRED != 0);
+    let (slot_seq, is_retired) = ((state & !RETIRED) >> 1, state & RETIRED != 0);
     if state == committed(seq) {
         SlotStatus::Ready
-    } else if of > seq || of == seq && gone {
+    } else if slot_seq > seq || (slot_seq == seq && is_retired) {
         SlotStatus::Lapped
     } else {
         SlotStatus::NotYet

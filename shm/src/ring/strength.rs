@@ -1,7 +1,9 @@
 //! The fences and memory orders of the ring, each with a name.
 //!
 //! The code of the ring takes them from a [`Strength`]. The product uses [`Full`]. A model runs the same code with one
-//! of them missing, and shows that the protocol then fails. So each of them is known to be needed.
+//! of them missing, and shows that the protocol then fails. That proves that each of them is needed.
+//!
+//! A slot's state word is a seqlock, which is odd while the writer changes the slot's other words.
 
 use crate::sync::{fence, Ordering};
 

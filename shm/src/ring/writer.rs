@@ -19,6 +19,7 @@ pub struct Writer<S = Full> {
     pub(super) window: u32,
     pub(super) head: u64,
     pub(super) last_meta: SlotMeta,
+    /// Counts the ring's regions. It is part of the descriptor.
     pub(super) generation: u64,
     pub(super) region: Option<Region>,
     /// How many samples are kept. The last one is sample `head`.

@@ -31,8 +31,8 @@ impl Access {
         }
     }
 
-    /// An alternative name for the directory of all domains, which cannot collide with the usual name of any user or
-    /// group.
+    /// The name that a process in a user namespace gives to the directory of all domains. It cannot collide with the
+    /// usual name of any user or group.
     pub(super) fn foreign_name(self, number: usize) -> String {
         format!("{}ns{number}", self.prefix())
     }
@@ -60,12 +60,12 @@ impl Access {
 
     /// The uid that the kernel reports for every user who has no mapping in this user namespace.
     pub fn unmapped_uid() -> u32 {
-        overflow("/proc/sys/kernel/overflowuid")
+        read_overflow_id("/proc/sys/kernel/overflowuid")
     }
 
     /// Like [`unmapped_uid`](Self::unmapped_uid), for groups.
     pub fn unmapped_gid() -> u32 {
-        overflow("/proc/sys/kernel/overflowgid")
+        read_overflow_id("/proc/sys/kernel/overflowgid")
     }
 
     pub(super) fn directory_mode(self) -> u32 {
@@ -96,7 +96,7 @@ impl Access {
     }
 }
 
-fn overflow(setting: &str) -> u32 {
+fn read_overflow_id(setting: &str) -> u32 {
     const DEFAULT: u32 = 65534;
     std::fs::read_to_string(setting).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(DEFAULT)
 }
@@ -104,8 +104,9 @@ fn overflow(setting: &str) -> u32 {
 /// What other processes of a domain do with a file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Sharing {
-    /// Other processes only read the file, unless they have to free its pages. Its user can then add the write
-    /// permission. The other members of a group cannot, so they have it from the start.
+    /// Other processes only read the file, except to evict a block. An evictor that runs as the file's owner adds the
+    /// write permission when it needs it. Other members of a group cannot `chmod` the file, so the group has the write
+    /// permission from the start (mode 0460).
     Read,
     /// Other processes read and write the file.
     Written,

@@ -1,4 +1,6 @@
-//! The directory of a domain, `<root>/shoal-<uid>/<domain>`.
+//! The directory of a domain, `<root>/shoal-<uid>/<domain>`: opening or creating it, and all operations on its files.
+//!
+//! `<root>` is usually `/dev/shm`. The middle level, called the parent here, holds all domains of one user or group.
 
 mod on_disk;
 mod parent;
@@ -32,8 +34,8 @@ pub struct DomainDir {
 
 impl DomainDir {
     /// Opens `<root>/shoal-<uid>/<domain>`, or with [`Access::Group`] `<root>/shoal-g<gid>/<domain>`. Creates the two
-    /// lower levels if they are missing. `root` itself must exist and may be a symbolic link. If the user or group has
-    /// a directory under the name that it has in another user namespace, that one is used.
+    /// lower levels if they are missing. `root` itself must exist and may be a symbolic link. If a process in another
+    /// user namespace has already created the parent under another name, that directory is used.
     ///
     /// A new directory gets its name only when its owner and mode are right. So several processes may create it at
     /// once, die meanwhile, or have any umask, and never leave a directory that keeps others out.
@@ -48,7 +50,7 @@ impl DomainDir {
             let (parent, parent_name) = Root { dir: &root_dir, path: root, access }.enter()?;
             let path = root.join(&parent_name).join(domain);
             match enter(&parent, domain, &path, access) {
-                // Somebody has removed the upper directory between the two steps: start again.
+                // Somebody has removed the parent between the two steps: start again.
                 Err(DirError::Io { source, .. } | DirError::Create { source, .. })
                     if source.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
@@ -135,13 +137,13 @@ impl DomainDir {
         self.is_removed() || (!self.is_current() && self.can_follow_path())
     }
 
-    /// Whether the path means to this thread what it means to a new process. It does not after a `chroot`, in another
-    /// mount namespace, or if it is relative, because the working directory may have changed.
+    /// Whether this thread still resolves the path as it did when the directory was opened. It might not after a
+    /// `chroot`, in another mount namespace, or if the path is relative and the working directory has changed.
     fn can_follow_path(&self) -> bool {
         self.path.is_absolute() && self.path.try_exists().is_ok() && self.mount_view == MountView::current()
     }
 
-    /// Whether this process may no longer open the directory's files, as after a change of its user.
+    /// Whether this process has lost the permission to open the directory's files, as after a change of its user.
     pub fn is_denied(&self) -> bool {
         sys::stat_at(&self.dir, ".").is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
     }
@@ -171,12 +173,16 @@ impl DomainDir {
     /// run. Other destructors may still read memory that was freed already, and an allocation could overwrite it.
     pub fn remove_files(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
         // If the unlink fails, another process has probably removed the file already.
-        let remove = &mut |name: &str| drop(is_wanted(name).then(|| self.unlink(name)));
+        let remove = &mut |name: &str| {
+            if is_wanted(name) {
+                let _ = self.unlink(name);
+            }
+        };
         sys::each_name(&self.dir, remove).is_ok() || self.is_removed()
     }
 
-    /// Gives the pages of the files that `is_wanted` picks back to the file system, if a file has `more_than` this many
-    /// bytes. Removing a file does that only when no process maps it any more.
+    /// Releases the pages of each file that `is_wanted` accepts and that occupies more than `more_than` bytes.
+    /// Unlinking alone would release them only when no process maps the file any more.
     pub fn empty_files(&self, more_than: u64, is_wanted: impl Fn(&str) -> bool) {
         // If a step fails, the kernel frees the pages when the last process unmaps the file.
         let _ = sys::each_name(&self.dir, &mut |name| {
@@ -194,7 +200,8 @@ impl DomainDir {
         sys::punch(&file, 0, found.len()).ok()
     }
 
-    /// Opens a segment in order to free its pages. The user who owns the file has no write permission, and adds it.
+    /// Opens a segment in order to free its pages. Segments are read-only for their owner, so this adds the write
+    /// permission if needed.
     pub(crate) fn open_segment_to_write(&self, name: &str) -> Option<(File, Metadata)> {
         if let Ok(opened) = self.open_file(name, libc::O_RDWR) {
             return Some(opened);
@@ -204,13 +211,13 @@ impl DomainDir {
         self.open_file(name, libc::O_RDWR).ok()
     }
 
-    /// Removes the directory if it is empty, and then the user's directory above it if that is empty. Also removes the
-    /// unfinished directories of creators that died.
+    /// Removes the directory if it is empty, and then the user's directory above it if that is empty. Also removes
+    /// temporary directories left by processes that died while creating one.
     pub fn remove_self(&self) {
         level::remove_unfinished(&self.parent, |_| true);
         if sys::unlink_at(&self.parent, &self.domain, libc::AT_REMOVEDIR).is_ok() {
             level::remove_unfinished(&self.root, |name| name == self.parent_name);
-            // This fails if the upper directory holds other domains. Then that directory has to stay.
+            // This fails, as it should, if the parent holds other domains.
             let _ = sys::unlink_at(&self.root, &self.parent_name, libc::AT_REMOVEDIR);
         }
     }
@@ -339,23 +346,23 @@ impl DomainDir {
         if !found.file_type().is_file() {
             return Err(OpenError::NotRegular { path });
         }
-        match self.access.wrong_owner(&found).filter(|_| self.has_owners) {
-            Some((owner, me)) => Err(OpenError::NotOwner { path, owner, me }),
-            None => Ok(found),
+        match self.access.wrong_owner(&found) {
+            Some((owner, me)) if self.has_owners => Err(OpenError::NotOwner { path, owner, me }),
+            _ => Ok(found),
         }
     }
 
-    /// Opens the upper directory, which holds all domains of this user or group.
+    /// Opens the parent directory, which holds all domains of this user or group.
     pub(crate) fn open_parent(&self) -> io::Result<File> {
         sys::open_at(&self.parent, ".", libc::O_RDONLY | libc::O_DIRECTORY, 0)
     }
 
-    /// Whether the directory has an entry of this name. If that cannot be found out, the answer is yes.
+    /// Whether the directory has an entry of this name. Also true if the check fails.
     pub fn has(&self, name: &str) -> bool {
         !sys::stat_at(&self.dir, name).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     }
 
-    /// Whether a name leads to an open file.
+    /// Whether the entry `name` is the same file as `file`.
     pub fn names_file(&self, name: &str, file: &File) -> bool {
         let (Ok(named), Ok(held)) = (sys::stat_at(&self.dir, name), file.metadata()) else { return false };
         named.st_dev == held.dev() && named.st_ino == held.ino()

@@ -1,4 +1,6 @@
-//! Opens, checks and creates one of the two directories above a domain's files.
+//! Opens, checks and creates one level of the path `<root>/shoal-<uid>/<domain>`: either of the two lower directories.
+//!
+//! A new directory is made under a temporary name, and renamed once its owner and mode are right.
 
 use super::access::{Access, ATTEMPTS};
 use super::error::DirError;
@@ -24,7 +26,6 @@ pub(super) fn enter(base: &File, name: &str, path: &Path, access: Access) -> Res
     })
 }
 
-/// Checks that a directory has the right owner and mode.
 pub(super) fn verify(dir: File, path: &Path, access: Access) -> Result<File, DirError> {
     let path = path.to_owned();
     let found = match dir.metadata() {
@@ -36,7 +37,7 @@ pub(super) fn verify(dir: File, path: &Path, access: Access) -> Result<File, Dir
     }
     let (mode, wanted) = (found.mode() & 0o7777, access.directory_mode());
     // A user's directory may inherit the setgid bit from the root, and a group's directory may lack it: see
-    // `finish_level`.
+    // `set_group_and_mode`.
     let checked = if matches!(access, Access::Group(_)) { !libc::S_ISGID } else { 0o777 };
     if mode & checked != wanted & checked {
         return Err(DirError::Mode { path, mode, wanted });
@@ -53,7 +54,7 @@ pub(super) fn not_opened(base: &File, name: &str, path: &Path, access: Access, s
         Ok(found) if !found.is_dir() => DirError::NotDirectory { path },
         Ok(found) => match access.wrong_owner(&found) {
             Some((owner, me)) => DirError::NotOwner { path, owner, me },
-            None => not_member(path, access, source).unwrap_or_else(|(path, source)| cannot_open(path, source)),
+            None => not_member_or(path, access, source, cannot_open),
         },
         Err(_) => cannot_open(path, source),
     }
@@ -63,30 +64,33 @@ fn cannot_open(path: PathBuf, source: io::Error) -> DirError {
     DirError::Io { what: "open", path, source }
 }
 
-/// Returns a more specific error if access was denied because this process is not in the domain's group. Otherwise
-/// returns the arguments.
-fn not_member(path: PathBuf, access: Access, source: io::Error) -> Result<DirError, (PathBuf, io::Error)> {
+/// Returns `NotMember` if access to a group's directory was denied, and otherwise the error that `other` makes.
+fn not_member_or(
+    path: PathBuf,
+    access: Access,
+    source: io::Error,
+    other: fn(PathBuf, io::Error) -> DirError,
+) -> DirError {
     match (access, source.kind()) {
-        (Access::Group(gid), io::ErrorKind::PermissionDenied) => Ok(DirError::NotMember { path, gid, source }),
-        _ => Err((path, source)),
+        (Access::Group(gid), io::ErrorKind::PermissionDenied) => DirError::NotMember { path, gid, source },
+        _ => other(path, source),
     }
 }
 
-/// Makes a directory under a temporary name, and renames it when its owner and mode are right. If another process was
-/// faster, its directory stays. A process that dies meanwhile leaves an empty directory, which [`remove_unfinished`]
-/// removes.
+/// Creates a missing directory. If another process was faster, its directory stays. A process that dies meanwhile
+/// leaves an empty directory, which [`remove_unfinished`] removes.
 fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<(), DirError> {
     let fail = |source| DirError::Create { path: path.to_owned(), source };
     let temporary = sys::temporary_name(name).map_err(fail)?;
-    let mode = first_mode(base, access);
+    let mode = initial_mode(base, access);
     sys::mkdir_at(base, &temporary, mode).map_err(fail)?;
     crate::crash_point!("dir.made");
-    let finished = finish_level(base, &temporary, access).and_then(|()| {
+    let finished = set_group_and_mode(base, &temporary, access).and_then(|()| {
         sys::rename_new(base, &temporary, name).or_else(|error| match error.raw_os_error() {
             // NFS cannot rename without replacing. There the directory gets its name first, and then its mode.
             Some(libc::EINVAL) => {
                 sys::unlink_at(base, &temporary, libc::AT_REMOVEDIR)?;
-                sys::mkdir_at(base, name, mode).and_then(|()| finish_level(base, name, access))
+                sys::mkdir_at(base, name, mode).and_then(|()| set_group_and_mode(base, name, access))
             }
             _ => Err(error),
         })
@@ -97,15 +101,14 @@ fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<
             // NotFound: another process removed our temporary directory, because it looked like the leftover of a dead
             // process. The caller tries again.
             io::ErrorKind::AlreadyExists | io::ErrorKind::NotFound => Ok(()),
-            _ => Err(not_member(path.to_owned(), access, source)
-                .unwrap_or_else(|(path, source)| DirError::Create { path, source })),
+            _ => Err(not_member_or(path.to_owned(), access, source, |path, source| DirError::Create { path, source })),
         }
     })
 }
 
-/// The mode that a new directory is made with. In a setgid directory of the group, the new one can inherit all it
-/// needs.
-fn first_mode(base: &File, access: Access) -> u32 {
+/// The mode for `mkdir`. Inside a setgid directory of the domain's group, the new directory inherits the group and the
+/// setgid bit, so it can have its final permissions at once.
+fn initial_mode(base: &File, access: Access) -> u32 {
     let is_inherited = |found: Metadata| found.mode() & libc::S_ISGID != 0 && access == Access::Group(found.gid());
     if base.metadata().is_ok_and(is_inherited) {
         0o770
@@ -114,7 +117,7 @@ fn first_mode(base: &File, access: Access) -> u32 {
     }
 }
 
-fn finish_level(base: &File, temporary: &str, access: Access) -> io::Result<()> {
+fn set_group_and_mode(base: &File, temporary: &str, access: Access) -> io::Result<()> {
     let mode = access.directory_mode();
     let made = sys::stat_at(base, temporary)?;
     if made.st_mode & 0o7777 == mode && access == Access::Group(made.st_gid) {
@@ -132,7 +135,7 @@ fn finish_level(base: &File, temporary: &str, access: Access) -> io::Result<()> 
         .or_else(|_| dir.set_permissions(Permissions::from_mode(mode & !libc::S_ISGID)))
 }
 
-/// Removes the unfinished directories whose final names `is_ours` picks. A process that is still working on such a
+/// Removes the temporary directories whose final names `is_ours` accepts. A process that is still working on such a
 /// directory starts again.
 pub(super) fn remove_unfinished(base: &File, is_ours: impl Fn(&str) -> bool) {
     let _ = sys::each_name(base, &mut |name| {

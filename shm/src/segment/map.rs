@@ -1,10 +1,10 @@
 //! A mapping of a file.
 //!
 //! In a process that locks its future memory (`mlockall`), `mmap` reads every page of a new mapping. tmpfs allocates a
-//! page for each hole (a range of the file without pages) that is read, and the owner of the file does not know of that
-//! page. So a file with holes is mapped without access (`PROT_NONE`), because the kernel does not read such a mapping.
-//! Access is allowed afterwards, and only pages with data are loaded. The mapping stays locked, so a page that is read
-//! later is locked from then on.
+//! page for each hole (a range of the file without pages) that is read, and the file's owner would never free that
+//! page, because it still counts it as a hole. So a file with holes is mapped without access (`PROT_NONE`), because the
+//! kernel does not read such a mapping. Access is allowed afterwards, and only pages with data are loaded. The mapping
+//! stays locked, so a page that is read later is locked from then on.
 
 use super::fault::{Guard, MAX_MAPPING_BYTES};
 use super::sys::{self, Protection};
@@ -15,7 +15,8 @@ use std::os::fd::AsRawFd;
 /// Mapped bytes of a file. Dropping this unmaps them.
 #[derive(Debug)]
 pub(crate) struct Mapping {
-    /// Dropped before `pages`: once they are unmapped, their addresses may belong to another mapping.
+    /// Dropped before `pages`: once they are unmapped, their addresses may belong to another mapping. The mapping's
+    /// entry in the table of the SIGBUS and SIGSEGV handler.
     guard: Guard,
     pages: Pages,
 }
@@ -106,13 +107,11 @@ impl Mapping {
         Mapping { guard: Guard::new(pages.start.cast(), pages.len, protection), pages }
     }
 
-    /// The address of the first byte.
     #[inline]
     pub(crate) fn start(&self) -> *mut u8 {
         self.pages.start.cast()
     }
 
-    /// How many bytes are mapped.
     #[inline]
     pub(crate) fn len(&self) -> usize {
         self.pages.len

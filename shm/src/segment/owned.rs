@@ -1,4 +1,5 @@
-//! A segment that this process may write.
+//! A writable mapping of a shared-memory file: creating or opening it, reserving and releasing its pages, and checked
+//! access to its bytes. Read-only mappings are in `view.rs`.
 
 use super::access::Sharing;
 use super::dir::DomainDir;
@@ -78,12 +79,12 @@ impl Segment {
         let path = dir.path_of(name);
         let file = dir.create_file(name, shared).map_err(|source| creation_failed("create", len, &path, source))?;
         crate::crash_point!("segment.created");
-        Segment::fill(file, path, len, reserved).inspect_err(|_| {
+        Segment::reserve_and_map(file, path, len, reserved).inspect_err(|_| {
             let _ = dir.unlink(name);
         })
     }
 
-    fn fill(file: File, path: PathBuf, len: usize, reserved: usize) -> Result<Segment, CreateError> {
+    fn reserve_and_map(file: File, path: PathBuf, len: usize, reserved: usize) -> Result<Segment, CreateError> {
         sys::allocate(&file, 0, reserved as u64)
             .map_err(|source| creation_failed("reserve the pages of", reserved, &path, source))?;
         let map = Mapping::new(&file, len, Protection::ReadWrite).map_err(|source| CreateError::AddressSpace {

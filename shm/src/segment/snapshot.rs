@@ -1,4 +1,4 @@
-//! A private copy of shared pages, which a forked child maps in their place.
+//! A private copy of shared pages. A forked child maps it over the originals, so that their content no longer changes.
 
 use super::sys::page_size;
 use std::io;
@@ -43,7 +43,7 @@ impl Snapshot {
     /// From now on, this process uses those pages only for the bytes of its snapshots.
     pub unsafe fn replace_original(self) -> io::Result<()> {
         let flags = libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED;
-        // SAFETY: this value owns the copy. The original's mapping still exists, and unmaps these pages at its end.
+        // SAFETY: this value owns the copy. The original's mapping still exists, and unmaps these pages on drop.
         if unsafe { libc::mremap(self.copy, self.len, self.len, flags, self.original) } == libc::MAP_FAILED {
             return Err(io::Error::last_os_error());
         }

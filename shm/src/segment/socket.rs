@@ -22,7 +22,7 @@ impl DomainDir {
     /// An I/O error, for example because `/proc` is missing or the process may not create sockets.
     pub fn bind(&self, name: &str) -> io::Result<UnixDatagram> {
         let socket = UnixDatagram::bind(self.short_path(name))?;
-        // The socket may have another group than the directory, whose mode keeps strangers out.
+        // The socket's group may differ from the directory's, so allow all. The directory's mode keeps strangers out.
         sys::chmod_at(self.file(), name, 0o666)?;
         Ok(socket)
     }
@@ -58,7 +58,7 @@ pub fn send_files<const N: usize>(socket: impl AsFd, files: [BorrowedFd<'_>; N])
     rights.transfer(|message| unsafe { libc::sendmsg(socket.as_fd().as_raw_fd(), message, flags) })
 }
 
-/// Receives one message of [`send_files`]. `None` if the socket was closed, or the message has not `N` files.
+/// Receives one message of [`send_files`]. `None` if the socket was closed, or the number of files is not `N`.
 ///
 /// # Errors
 /// An I/O error, for example `WouldBlock` when the socket's read timeout has passed.
@@ -81,7 +81,6 @@ impl<const N: usize> Rights<N> {
         unsafe { std::mem::zeroed() }
     }
 
-    /// The length of control data with `count` descriptors.
     const fn len(count: usize) -> usize {
         size_of::<libc::cmsghdr>() + count * size_of::<RawFd>()
     }

@@ -10,13 +10,13 @@ use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
 /// and the kernel then undoes the whole call.
 const FALLOCATE_STEP: u64 = 16 << 20;
 
-/// The shortest step of a reservation: one page. Reserving one page is faster than any periodic signal.
+/// The shortest step of a reservation: one page, which takes less time than the period of any timer signal.
 const MIN_STEP: u64 = 4096;
 
 /// The longest name of a file, and its NUL.
 const NAME_SIZE: usize = 256;
 
-/// A name as a C string. It is on the stack, because a sweep checks files in calls that must not allocate.
+/// A name as a C string. It is on the stack, because liveness checks run inside calls that must not allocate.
 fn c_name(name: &str) -> io::Result<[libc::c_char; NAME_SIZE]> {
     if name.len() >= NAME_SIZE {
         return Err(io::Error::from_raw_os_error(libc::ENAMETOOLONG));
@@ -103,7 +103,6 @@ pub(crate) fn rename_new(dir: &File, from: &str, to: &str) -> io::Result<()> {
     rename(dir, from, to, libc::RENAME_NOREPLACE)
 }
 
-/// Renames a file or directory, with the flags of `renameat2`.
 pub(crate) fn rename(dir: &File, from: &str, to: &str, flags: libc::c_uint) -> io::Result<()> {
     let (from, to) = (c_name(from)?, c_name(to)?);
     let fd = dir.as_raw_fd();
@@ -126,12 +125,12 @@ pub(crate) fn allocate(file: &File, offset: u64, len: u64) -> io::Result<()> {
 /// After an interrupted step, the following steps are half as long. Otherwise a timer that sends signals could
 /// interrupt every step forever.
 pub(super) fn in_steps(len: u64, mut reserve: impl FnMut(u64, u64) -> io::Result<()>) -> io::Result<()> {
-    let (mut done, mut most) = (0, FALLOCATE_STEP);
+    let (mut done, mut max_step) = (0, FALLOCATE_STEP);
     while done < len {
-        let step = most.min(len - done);
+        let step = max_step.min(len - done);
         match reserve(done, step) {
             Ok(()) => done += step,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => most = (step / 2).max(MIN_STEP),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => max_step = (step / 2).max(MIN_STEP),
             Err(error) => return Err(error),
         }
     }
@@ -157,7 +156,6 @@ pub(crate) fn space(file: &File) -> Option<Space> {
     (total > 0).then_some(Space { free, total })
 }
 
-/// The magic number of a file's file system.
 pub(crate) fn file_system(file: &File) -> Option<u32> {
     // SAFETY: all zeros is a valid value of this plain structure.
     let mut found: libc::statfs64 = unsafe { std::mem::zeroed() };
@@ -198,8 +196,8 @@ fn fallocate(file: &File, mode: libc::c_int, offset: u64, len: u64) -> io::Resul
     }
 }
 
-/// Calls `visit` with each name in a directory. `visit` may remove what it is called with. Left out are "." and "..",
-/// and names that are not UTF-8: this crate made none of those.
+/// Calls `visit` with each name in a directory. `visit` may remove what it is called with. Skips "." and "..", and
+/// names that are not UTF-8, which this crate never creates.
 pub(crate) fn each_name(dir: &File, visit: &mut dyn FnMut(&str)) -> io::Result<()> {
     // Reading moves the position in the directory, so this needs an open file description of its own.
     let fd = open_at(dir, ".", libc::O_RDONLY | libc::O_DIRECTORY, 0)?.into_raw_fd();
@@ -236,13 +234,11 @@ fn read_names(stream: *mut libc::DIR, visit: &mut dyn FnMut(&str)) -> io::Result
     }
 }
 
-/// The effective user id of this process.
 pub(crate) fn effective_uid() -> u32 {
     // SAFETY: geteuid takes nothing and cannot fail.
     unsafe { libc::geteuid() }
 }
 
-/// The size of a page in bytes.
 pub(crate) fn page_size() -> usize {
     // SAFETY: sysconf takes no pointer.
     usize::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
@@ -319,16 +315,7 @@ pub(crate) fn lock_request(kind: libc::c_int, byte: u64) -> io::Result<libc::flo
     })
 }
 
-/// Calls fcntl, and retries if a signal interrupts the call.
 pub(crate) fn fcntl(fd: RawFd, command: libc::c_int, request: &mut libc::flock64) -> io::Result<()> {
-    loop {
-        // SAFETY: an open descriptor and a request that lives through the call.
-        if unsafe { libc::fcntl(fd, command, std::ptr::from_mut(request)) } >= 0 {
-            return Ok(());
-        }
-        let error = io::Error::last_os_error();
-        if error.raw_os_error() != Some(libc::EINTR) {
-            return Err(error);
-        }
-    }
+    // SAFETY: an open descriptor and a request that lives through the call.
+    retry(|| unsafe { libc::fcntl(fd, command, std::ptr::from_mut(request)) }).map(drop)
 }

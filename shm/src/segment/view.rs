@@ -34,7 +34,8 @@ impl View {
     }
 
     /// Like [`open`](Self::open), but maps at least `min_len` bytes, because the file may grow. Do not read beyond the
-    /// end of the file: such a page then stays zero for this view, even when the file has grown.
+    /// end of the file: the fault handler would map a page of zeros there, which stays in this view even when the file
+    /// has grown.
     ///
     /// # Errors
     /// The same as for [`open`](Self::open).
@@ -79,6 +80,7 @@ impl View {
             source: std::io::Error::from_raw_os_error(libc::ENOMEM),
         };
         let len = usize::try_from(found.len()).map_err(|_| too_big(path.clone()))?.max(min_len);
+        // A file that occupies less than its length has holes, which mapping it must not allocate.
         let map = if found.blocks() < found.len().div_ceil(BLOCK) {
             Mapping::with_holes(file, len, protection)
         } else {

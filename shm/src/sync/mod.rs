@@ -1,8 +1,8 @@
 //! Atomics, locks and threads for the protocols of this crate: those of std, or those of loom.
 //!
-//! loom is a model checker. It runs a small scene in every order in which its threads can take turns, and with every
-//! value that the memory orders allow a load to see. A build with `--cfg loom` uses loom's atomics everywhere in this
-//! crate, so the models check the code of the product and no copy of it.
+//! loom is a model checker. It runs a small test, a *model*, in every interleaving of its threads, and with every value
+//! that the memory orders allow a load to see. A build with `--cfg loom` uses loom's atomics everywhere in this crate,
+//! so the models check the real code instead of a copy.
 //!
 //! Protocols take their words as `&AtomicU64`, `&AtomicU32` or slices of them. So the same code runs in mapped memory,
 //! on the heap, and under loom. A loom atomic cannot be in mapped memory: there [`words_at`] and [`address`] return

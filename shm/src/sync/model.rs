@@ -1,7 +1,8 @@
 //! Models: tests that show what a protocol promises, and that each of its memory orders is needed for it.
 //!
-//! [`model!`](crate::model) makes a test of one claim. It has *scenes*, in which threads run the protocol and assert
-//! the claim, and *twins*: scenes that run a weakened protocol, for example without one of its fences.
+//! [`model!`](crate::model) makes a test of one claim. It has *scenes*, small functions in which threads run the
+//! protocol and assert the claim, and *twins*: scenes that run a weakened protocol, for example without one of its
+//! fences.
 //!
 //! Under loom the test explores every order of events in each scene, and the claim must hold in all of them. Each twin
 //! must break it in at least one. The test then prints a line `MODEL edges | name | claim | executions | twins`, from

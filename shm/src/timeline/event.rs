@@ -1,13 +1,15 @@
-//! What a timeline records: the events of a thread, and its last stall.
+//! What a timeline records of an executor's thread: its events (waits, takes and sends), and its last stall (a long gap
+//! between two events). An observer derives from them how long callbacks take.
 //!
-//! An event is one word, so that an observer never sees half of one: `{time in 1,024 ns:44 | step:4 | subject:16}`.
+//! An event is one word, so that an observer never sees half of one: `{time in 1,024 ns:44 | step:4 | subject:16}`. The
+//! step is the kind of event, and the subject is the wait set, endpoint or trigger that it concerns.
 
-const STEP_AT: u32 = 16;
-const TIME_AT: u32 = 20;
-/// How many low bits of a time in ns are left out.
+const STEP_SHIFT: u32 = 16;
+const TIME_SHIFT: u32 = 20;
+/// How many low bits of a time in ns are dropped.
 const DROPPED_BITS: u32 = 10;
 /// The times in a word repeat after this many ns, which are 208 days.
-const PERIOD: u64 = 1 << (64 - TIME_AT + DROPPED_BITS);
+const TIME_WRAP: u64 = 1 << (64 - TIME_SHIFT + DROPPED_BITS);
 
 /// What a thread does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,13 +24,13 @@ pub enum Step {
     Return = 4,
     /// It takes a message, request or response. The subject is the index of the endpoint's slot.
     Take = 5,
-    /// It sends one.
+    /// It sends a message, request or response.
     Send = 6,
     /// It fires a trigger. The subject identifies the trigger.
     Trigger = 7,
     /// It returns from a wait with something to take and with other work, such as an intra-process message. No time.
     Both = 8,
-    /// It has taken over the lane of an ended thread, so the earlier events are those of that thread. No time.
+    /// It has taken over the event ring of an exited thread, which made the earlier events. No time.
     Inherit = 9,
 }
 
@@ -41,7 +43,7 @@ impl Step {
 
     /// `None` if the word holds no event.
     fn of_word(word: u64) -> Option<Step> {
-        Step::ALL.into_iter().find(|step| *step as u64 == word >> STEP_AT & 0xf)
+        Step::ALL.into_iter().find(|step| *step as u64 == word >> STEP_SHIFT & 0xf)
     }
 
     /// Whether an event of this step has a time. Otherwise its time is 0.
@@ -56,14 +58,14 @@ impl Step {
 pub struct Event {
     /// What the thread has done.
     pub step: Step,
-    /// To what the thread has done it.
+    /// The wait set, endpoint or trigger concerned: see [`Step`].
     pub subject: u16,
     /// In ns of CLOCK_MONOTONIC.
     pub time: u64,
 }
 
 impl Event {
-    /// A subject for an object of this process. Two objects rarely get the same.
+    /// Derives a subject from an object's address. Collisions are possible, but rare.
     #[inline]
     pub fn subject_of<T>(object: &T) -> u16 {
         (std::ptr::from_ref(object).addr() >> 4) as u16
@@ -71,30 +73,30 @@ impl Event {
 
     #[inline]
     pub(super) fn word(self) -> u64 {
-        self.time >> DROPPED_BITS << TIME_AT | (self.step as u64) << STEP_AT | u64::from(self.subject)
+        self.time >> DROPPED_BITS << TIME_SHIFT | (self.step as u64) << STEP_SHIFT | u64::from(self.subject)
     }
 
     /// The event in a word that was written before `now`. `None` if the word holds no event.
     pub(super) fn of_word(word: u64, now: u64) -> Option<Event> {
         let step = Step::of_word(word)?;
-        let age = now.wrapping_sub(word >> TIME_AT << DROPPED_BITS) % PERIOD;
+        let age = now.wrapping_sub(word >> TIME_SHIFT << DROPPED_BITS) % TIME_WRAP;
         let time = if step.has_time() { now.checked_sub(age)? } else { 0 };
         Some(Event { step, subject: word as u16, time })
     }
 }
 
-/// A shorter time between two events, in ns, is no stall.
-const MIN_LENGTH: u64 = 100_000_000;
+/// The shortest gap between two events that counts as a stall, in ns.
+const MIN_STALL_LENGTH: u64 = 100_000_000;
 
-/// The least difference between the words of the events before and after a stall.
-pub(super) const MIN_DIFFERENCE: u64 = MIN_LENGTH >> DROPPED_BITS << TIME_AT;
+/// [`MIN_STALL_LENGTH`] as a difference of two event words. That works because the time is in the highest bits.
+pub(super) const MIN_DIFFERENCE: u64 = MIN_STALL_LENGTH >> DROPPED_BITS << TIME_SHIFT;
 
-const LENGTH_MASK: u64 = 0xffff << TIME_AT;
-/// How many low bits of a length in ns are left out.
+const LENGTH_MASK: u64 = 0xffff << TIME_SHIFT;
+/// How many low bits of a stall's length in ns are dropped.
 const DROPPED_LENGTH_BITS: u32 = 22;
 
-/// The last long time in which a thread has neither waited, taken nor sent. It outlasts the thread's events, which at a
-/// high rate cover only milliseconds.
+/// The last long gap in which a thread has neither waited, taken nor sent, as during a slow callback. It is stored
+/// apart from the events, because at a high rate they are overwritten within milliseconds.
 ///
 /// It is stored as one word, so that an observer never sees half of one: the word of the event with which the work
 /// began, in which the length replaces the 16 lowest bits of the time.
@@ -110,9 +112,11 @@ pub struct Stall {
 
 impl Stall {
     /// The word for a stall between two events whose words have this difference. `earlier` are the words of the events
-    /// before the stall, the newest first. `None`: the thread was in a wait, or in no work of an executor.
+    /// before the stall, the newest first. `None`: the gap was no stall, because the thread was waiting or was not
+    /// running an executor's callback.
     pub(super) fn word(difference: u64, mut earlier: impl Iterator<Item = u64>) -> Option<u64> {
-        // A step without a time may have ended the stall.
+        // Search backwards for the event that began the work. Skip sends and triggers, which happen inside a callback,
+        // and `Find` and `Both`, which have no time and so may have come after the gap.
         let is_within_work =
             |word| matches!(Step::of_word(word), Some(Step::Send | Step::Trigger | Step::Find | Step::Both));
         let first = earlier.find(|word| !is_within_work(*word))?;
@@ -123,10 +127,9 @@ impl Stall {
         Some(first & !LENGTH_MASK | length)
     }
 
-    /// The stall in a word that was written before `now`.
     pub(super) fn of_word(word: u64, now: u64) -> Option<Stall> {
         let first = Event::of_word(word & !LENGTH_MASK, now)?;
-        let length = (word & LENGTH_MASK) >> TIME_AT << DROPPED_LENGTH_BITS;
+        let length = (word & LENGTH_MASK) >> TIME_SHIFT << DROPPED_LENGTH_BITS;
         Some(Stall { after_take: (first.step == Step::Take).then_some(first.subject), begin: first.time, length })
     }
 }

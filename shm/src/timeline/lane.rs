@@ -1,4 +1,4 @@
-//! The ring with the newest events of one thread.
+//! A lane: the ring with the newest events of one thread, and its last stall (a long gap between two events).
 //!
 //! ```text
 //! words   0      the id of the thread that has the lane, in its own PID namespace
@@ -36,7 +36,7 @@ impl Strength for Full {}
 pub(super) struct Lane<'a>(pub(super) &'a [AtomicU64; WORDS]);
 
 impl Lane<'_> {
-    /// Also forgets the stall of the lane's earlier thread.
+    /// Assigns the lane to a thread, and clears the stall of its previous thread.
     pub(super) fn set_thread(self, id: u32) {
         self.0[STALL].store(0, Ordering::Relaxed);
         self.0[THREAD].store(id.into(), Ordering::Relaxed);
@@ -50,7 +50,8 @@ impl Lane<'_> {
         self.0[STALL].load(Ordering::Relaxed)
     }
 
-    /// Call this before the `push` of an event that has a time.
+    /// Records a stall if the event `word` comes long after the previous one. The time is in a word's highest bits, so
+    /// words compare like times. Call this before the `push` of an event that has a time.
     #[inline]
     pub(super) fn detect_stall(self, word: u64) {
         let previous = self.0[NEWEST].load(Ordering::Relaxed);
@@ -82,7 +83,7 @@ impl Lane<'_> {
         self.0[COUNT].store(count.wrapping_add(1), S::COUNTED);
     }
 
-    /// The events from number `next` on that the ring still has, and the number of the first of them.
+    /// Reads the events from number `next` on that are not overwritten. Also returns the number of the first.
     pub(super) fn read(self, next: u64) -> (u64, Vec<u64>) {
         // ORDERING(timeline.event): Acquire, here and for each event; pairs with `push`.
         let end = self.0[COUNT].load(Ordering::Acquire);

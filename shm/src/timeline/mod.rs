@@ -1,8 +1,9 @@
 //! What the threads of a context have done lately: when each has waited, taken a sample or sent one. An observer
 //! derives from that how long callbacks take, and where a thread hangs. No protocol depends on a timeline.
 //!
-//! The context's timeline is a file of *lanes*. A thread claims a lane with its first event, and alone writes it. A
-//! thread that gets the handle of an ended thread continues that lane, and marks that at its first wait.
+//! The context's timeline is a file of *lanes*, one ring of events for each thread. A thread claims a lane with its
+//! first event, and is its only writer. A new thread may get the `pthread_t` of one that has exited. It then continues
+//! that thread's lane, and records the change at its first wait.
 //!
 //! Start at `event`. The threads record events in a [`Timeline`], and an observer reads them with a [`TimelineReader`].
 

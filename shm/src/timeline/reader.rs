@@ -1,4 +1,6 @@
 //! Reads the timeline of another context. The reader stores nothing, so the context cannot notice it.
+//!
+//! A timeline is a file with one *lane* for each thread: a ring of the thread's newest waits, takes and sends.
 
 use super::event::{Event, Stall};
 use super::lane::{Lane, WORDS};
@@ -25,7 +27,7 @@ pub struct NewEvents {
     pub follows_gap: bool,
     /// The oldest first.
     pub events: Vec<Event>,
-    /// The thread's last stall, however long ago that was.
+    /// The thread's last stall (a long gap between two events), however long ago that was.
     pub stall: Option<Stall>,
 }
 

@@ -1,8 +1,9 @@
-//! The side of a timeline that the threads of its context write.
+//! Records the waits, takes and sends of a context's threads in its timeline, a file with one *lane* (a ring of events)
+//! for each thread.
 //!
-//! A thread finds its lane by its handle in a table of the context, which costs less than a thread-local variable of a
-//! shared library. The table has std's atomics and needs no memory ordering: only the thread that has claimed an entry
-//! uses the entry's lane.
+//! A thread finds its lane by looking up its handle (its `pthread_t`) in a table, which costs less than a thread-local
+//! variable of a shared library. The table has std's atomics and needs no memory ordering: only the thread that has
+//! claimed an entry uses the entry's lane.
 
 use std::sync::atomic::{compiler_fence, AtomicPtr, AtomicUsize, Ordering};
 use std::sync::OnceLock;
@@ -17,7 +18,7 @@ use crate::sync::AtomicU64;
 /// Further threads of a context record nothing.
 pub(super) const MAX_LANES: usize = 128;
 pub(super) const LANE_BYTES: usize = WORDS * 8;
-/// A bit that no handle of a thread has. It stays set if there was no memory for the lane.
+/// A flag in [`Entry::owner`]. No handle has this bit. It stays set if there was no memory for the lane.
 const NO_LANE: usize = 1;
 
 /// The name of the file with the timeline of a context.
@@ -59,12 +60,12 @@ impl Timeline {
         Ok(())
     }
 
-    /// Records a step of the calling thread. Its first step reserves the memory of its lane, by a system call.
+    /// Records an event of the calling thread. The first event makes a system call to reserve the lane's memory.
     #[inline(always)]
     pub fn record(&self, step: Step, subject: u16, time: u64) {
         let word = Event { step, subject, time }.word();
         let thread = this_thread();
-        let Some(lane) = self.entries[0].lane_of(thread).or_else(|| self.lane_of_other_thread(thread)) else { return };
+        let Some(lane) = self.entries[0].lane_of(thread).or_else(|| self.find_or_claim_lane(thread)) else { return };
         if step.has_time() {
             lane.detect_stall(word);
         }
@@ -72,14 +73,14 @@ impl Timeline {
     }
 
     #[inline(never)]
-    fn lane_of_other_thread(&self, thread: usize) -> Option<Lane<'_>> {
+    fn find_or_claim_lane(&self, thread: usize) -> Option<Lane<'_>> {
         self.find(thread).or_else(|| self.claim(thread))?.lane_of(thread)
     }
 
-    /// Notices if the calling thread has the handle of an ended thread, and thereby that thread's lane.
+    /// Records an `Inherit` event if the calling thread has reused the handle, and so the lane, of an exited thread.
     #[cold]
     pub fn check_thread(&self) {
-        // Also without a lane: only the first call in a thread may make a system call.
+        // Cache the ID even if there is no lane yet, so that only a thread's first call makes a system call.
         let id = thread_id();
         if let Some(lane) = self.own_lane().filter(|lane| lane.thread() != id) {
             lane.set_thread(id);
@@ -88,7 +89,7 @@ impl Timeline {
     }
 
     /// Records that the calling thread fires a trigger, if the thread has a lane. Async-signal-safe: a handler that
-    /// interrupts another step of its thread only loses an event.
+    /// interrupts the recording of another event only loses an event.
     pub(crate) fn record_trigger(&self, subject: u16) {
         if let Some(lane) = self.own_lane() {
             let word = Event { step: Step::Trigger, subject, time: Deadline::now().nanos() }.word();
@@ -139,7 +140,7 @@ impl Entry {
         if self.owner.load(Ordering::Relaxed) != thread {
             return None;
         }
-        // SAFETY: this thread, or an ended one with its handle, has stored the lane before the owner. A lane points
+        // SAFETY: this thread, or an exited one with its handle, has stored the lane before the owner. A lane points
         // into the file of the timeline that has this entry. The file stays mapped as long as that timeline lives, and
         // all processes access it atomically.
         Some(Lane(unsafe { &*self.lane.load(Ordering::Relaxed) }))

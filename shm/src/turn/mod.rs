@@ -15,7 +15,7 @@
 //!    before it finished. So the turns of a run form one sequence, and the unread marks that the player reads between
 //!    two turns are exact.
 //! 4. The player ends a run by storing `ENDED`. The context then undoes what it changed for the run, and only after
-//!    that clears `given`. So one load shows the context whether it has anything to do with a run.
+//!    that clears `given`. So a single load of `given` is enough for the context to rule out any lock-step work.
 //! 5. The context also clears `given` when the player is dead. It clears by compare-and-swap, so it cannot erase a turn
 //!    that the next player has given.
 //!
@@ -45,11 +45,13 @@ const ENDED: u64 = 1;
 /// The bit of `finished` that stands for [`TurnEnd::Blocked`].
 const BLOCKED: u64 = 1;
 
+/// The turn number 1 in its position in a [`Turn`], above bit 0.
+const NUMBER_ONE: u64 = 2;
 const NUMBER_BITS: u32 = 20;
 const NUMBER_MASK: u64 = (1 << NUMBER_BITS) - 1;
 const PLAYER_MASK: u64 = (1 << 12) - 1;
 
-/// The steps whose order matters. Models replace them with weaker ones.
+/// The memory orders of the protocol. A loom model overrides one of them with a weaker one, to show that it is needed.
 trait Strength {
     // ORDERING(turn.give): Release: what the player and earlier turns have published comes before the turn. Pairs with
     // `given`.
@@ -75,13 +77,13 @@ pub struct Turn(u64);
 impl Turn {
     /// The first turn of a run. `run` has to differ from the number of the previous run.
     pub fn first(run: u32, player: u16) -> Turn {
-        Turn(u64::from(run) << 32 | (u64::from(player) & PLAYER_MASK) << NUMBER_BITS | 2)
+        Turn(u64::from(run) << 32 | (u64::from(player) & PLAYER_MASK) << NUMBER_BITS | NUMBER_ONE)
     }
 
     /// The turn after this one. Numbers wrap around and skip 0: a turn only has to differ from the previous turn.
     #[must_use]
     pub fn next(self) -> Turn {
-        let number = (self.0.wrapping_add(2) & NUMBER_MASK).max(2);
+        let number = (self.0.wrapping_add(NUMBER_ONE) & NUMBER_MASK).max(NUMBER_ONE);
         Turn(self.0 & !NUMBER_MASK | number)
     }
 
@@ -154,7 +156,7 @@ impl<'a> TurnCell<'a> {
         (finished & !BLOCKED == turn.0).then_some(end)
     }
 
-    /// For the player: ends the run for this context. True: the context was in a run, and the caller wakes it.
+    /// For the player: ends the run for this context. Returns whether it was in a run. If so, the caller must wake it.
     pub fn end_run(&self) -> bool {
         let is_set = self.is_set();
         if is_set {

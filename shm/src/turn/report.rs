@@ -5,8 +5,9 @@
 //! | `concerns` | the context | `{run:32 \| concerns:32}`: what the context has noticed in that run |
 //! | `inspected` | the player | the turn at whose end the context inspects its threads |
 //!
-//! Each side stores its word before it gives or finishes a turn, so the edges of the turn carry the word along. Both
-//! words name their run. So nobody has to clear them, and an older release, which never writes them, reports nothing.
+//! Each side stores its word before it gives or finishes a turn, so the release and acquire of the turn also order
+//! these words. Both words contain the number of their run. So nobody has to clear them, and an older release, which
+//! never writes them, reports nothing.
 
 use super::Turn;
 use crate::sync::{AtomicU64, Ordering};
@@ -16,9 +17,9 @@ use crate::sync::{AtomicU64, Ordering};
 pub enum Concern {
     /// A thread has waited for the wall clock while it had the turn.
     SleepsInTurn = 0,
-    /// The waits of a thread count down to a moment of the wall clock.
+    /// The time-outs of a thread's waits count down to a wall-clock time, as for a wall timer.
     WallTimer = 1,
-    /// A thread that neither waits nor takes has worked, or will wake up by the wall clock.
+    /// A thread that never waits or takes has run, or is sleeping until a wall-clock time.
     OwnThread = 2,
     /// A sleeping thread was assumed to be done, although the kernel did not report what it sleeps for.
     UnknownSleep = 3,

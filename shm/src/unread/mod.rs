@@ -11,9 +11,8 @@
 //!   from `pending`, but has not read everything of that class yet.
 //!
 //! # The same two words of a writer
-//! Every endpoint has a cell in the registry with these two words, `HotCell::pending()` and `HotCell::draining()`. A
-//! writer has nothing to read, so in its cell the words mean something else, which has nothing to do with this
-//! module:
+//! Every endpoint's hot cell has these two words, `HotCell::pending()` and `HotCell::draining()`. A writer has nothing
+//! to read, so its cell reuses them for purposes outside this module:
 //!
 //! | word | in a reader's cell | in a writer's cell |
 //! |---|---|---|
@@ -101,18 +100,19 @@ pub fn is_drained(pending: &AtomicU64, draining: &AtomicU64, bits: u64) -> bool 
     drained_with::<Full>(pending, draining, bits)
 }
 
-/// The classes that a reader has not read completely. It loads the words as [`is_idle`] does.
+/// The classes that a reader has not read completely. Needs no lock, for the same reason as [`is_idle`].
 #[inline]
 pub fn classes(pending: &AtomicU64, draining: &AtomicU64) -> u64 {
     classes_with::<Full>(pending, draining)
 }
 
-/// Whether a thread may skip a reader without taking the reader's lock, while other threads use that reader. The
-/// reader is idle if it has no unread class, and none of the `reasons` to poll it anyway is set.
+/// Whether a thread may skip a reader without taking the reader's lock, while other threads use that reader. The reader
+/// is idle if it has no unread class, and none of the flags in `reasons` is set. Each flag is a reason to poll the
+/// reader even without a mark.
 ///
 /// A thread that holds the lock moves a mark from `pending` to `draining`. It may then set a reason, before it calls
-/// [`finish`]. This function loads the words in the same order, so it finds the mark or the reason. The caller
-/// of an idle reader also sees all other stores that preceded [`finish`].
+/// [`finish`]. This function loads the words in the same order, so it finds the mark or the reason. If this returns
+/// true, the caller also sees all other stores that preceded [`finish`].
 #[inline]
 pub fn is_idle<const N: usize>(pending: &AtomicU64, draining: &AtomicU64, reasons: [&AtomicBool; N]) -> bool {
     idle_with::<Full, N>(pending, draining, reasons)
@@ -181,7 +181,8 @@ pub(crate) fn take_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64) 
         return old;
     }
     if S::COVERED {
-        // This store repeats that the other classes are finished, so it has the order of `finish`.
+        // A writer may learn from this store, instead of the one in `finish`, that other classes are finished. So it
+        // needs the same memory order.
         draining.store(old | bits, S::FINISHED);
     }
     crash_point!("drain.covered");

@@ -1,15 +1,19 @@
 //! A copy of a reader's watermarks, with which a wait finds a sample without the reader's lock.
 //!
-//! A mark alone proves no sample: writers also mark for the end of a stream, and a take may get a sample before its
-//! mark arrives. But a marked writer whose head is above the reader's watermark has a sample.
+//! An unread mark alone does not prove that there is a sample: writers also mark for the end of a stream, and a take
+//! may get a sample before its mark arrives. But a marked writer whose head is above the reader's watermark has a
+//! sample.
 //!
 //! # Rules
 //! 1. Only the holder of the reader's lock stores. It [`set`](Watermarks::set)s a watermark here before it advances the
 //!    reader's own.
-//! 2. It calls [`hide`](Watermarks::hide) when its list of writers changes, or when a take may skip samples.
-//! 3. [`show`](Watermarks::show) replaces all entries, and then stores the topic's generation at which the list was
-//!    made. While the topic has that generation, each slot of the list belongs to the same writer.
-//! 4. A wait trusts only the answer "yes". Otherwise it asks under the lock, so entries may be missing.
+//! 2. It invalidates the copy with [`hide`](Watermarks::hide) when its list of writers changes, or when a take may skip
+//!    samples.
+//! 3. [`show`](Watermarks::show) makes the copy valid again. It replaces all entries, and then stores the topic's
+//!    generation at which the list was made. While the topic has that generation, each slot of the list belongs to the
+//!    same writer.
+//! 4. A wait trusts [`has_sample`](Watermarks::has_sample) only if it returns true, and otherwise checks under the
+//!    lock. So the copy need not have every writer.
 //!
 //! If another thread takes the sample meanwhile, the answer was true before that take, as it would be under the lock.
 //! The copy is not in shared memory.
@@ -17,7 +21,7 @@
 use super::class_of;
 use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
 
-/// Further writers share these entries.
+/// The size of the copy. With more writers than this, several share an entry and overwrite each other.
 const ENTRIES: usize = if EXHAUSTIVE { 1 } else { 16 };
 
 /// An entry is `{watermark:48 | index of the writer's slot:16}`.
@@ -49,13 +53,13 @@ impl Watermarks {
         self.entries[position % ENTRIES].store(entry, Ordering::Relaxed);
     }
 
-    /// Makes waits ask under the reader's lock.
+    /// Invalidates the copy, so that waits check under the reader's lock.
     #[inline]
     pub fn hide(&self) {
         self.generation.store(NONE, Ordering::Relaxed);
     }
 
-    /// Replaces the hidden entries by `writers`, which are arguments of [`set`](Self::set).
+    /// Refills an invalid copy and makes it valid. Each item of `writers` has the arguments of [`set`](Self::set).
     pub fn show(&self, generation: u64, writers: impl Iterator<Item = (usize, u32, u64)>) {
         // ORDERING(wait.watermarks): Release: the entries come before their generation. Pairs with `has_sample`.
         self.show_with(generation, writers, Ordering::Release);

@@ -12,8 +12,8 @@
 //! 4. A visitor first pins the slot: it counts itself there. Then it executes a fence, and only then it reads the
 //!    handle. A context that takes its handle out clears it, executes a fence, and waits until nobody pins the slot.
 //!    After that nobody touches its doorbells, so it may unmap them.
-//! 5. A visit is short and never waits. A signal handler may run one in the very thread that waits in rule 4. The visit
-//!    is over before that thread continues.
+//! 5. A visit never waits. So there is no deadlock if a signal handler visits in the very thread that waits in rule 4:
+//!    the visit is over before that thread continues.
 //!
 //! A forked child has none of its parent's waiting threads. So it starts with an empty table and a lowered flag.
 
@@ -24,12 +24,12 @@ use crate::lock::fork_generation;
 use crate::sync::{fence, AtomicU32, AtomicU64, Backoff, Ordering};
 use crate::timeline::Timeline;
 
-/// How many contexts of a process can enlist. A process cannot have more, because each context has several lock
+/// How many contexts of a process can register. A process cannot have more, because each context has several lock
 /// files, and their number is limited.
 const MAX_CONTEXTS: usize = 1024;
 
 const RAISED: u64 = 1;
-const ONE: u64 = 2;
+const ONE_INTERRUPTION: u64 = 2;
 
 /// The fences and memory orders of the protocol. A loom model overrides one of them with a weaker one, to show that it
 /// is needed.
@@ -90,7 +90,6 @@ pub struct DoorbellTable {
 }
 
 impl DoorbellTable {
-    /// A lowered flag and `n` empty slots.
     pub(crate) fn new(n: usize) -> DoorbellTable {
         let slot = |_| Slot { handle: AtomicU64::new(0), pins: AtomicU32::new(0) };
         DoorbellTable { state: AtomicU64::new(0), slots: (0..n).map(slot).collect() }
@@ -130,7 +129,7 @@ impl DoorbellTable {
         let mut state = self.state.load(Ordering::Relaxed);
         while let Err(now) = self.state.compare_exchange_weak(
             state,
-            state.wrapping_add(ONE) | RAISED,
+            state.wrapping_add(ONE_INTERRUPTION) | RAISED,
             Ordering::Release,
             Ordering::Relaxed,
         ) {
@@ -163,7 +162,7 @@ impl DoorbellTable {
     #[inline]
     pub(crate) fn interruption(&self) -> Interruption {
         let state = self.state.load(Ordering::Acquire);
-        Interruption { raised: state & RAISED != 0, count: state / ONE }
+        Interruption { raised: state & RAISED != 0, count: state / ONE_INTERRUPTION }
     }
 
     /// Empties the table and lowers the flag, in a forked child.
@@ -222,25 +221,25 @@ pub(super) fn interrupt_process() {
     process().interrupt(|handle| unsafe { ContextRecord::of(handle) }.wake(u16::MAX));
 }
 
-/// Rings the doorbells in the mask `names` of the context at this [index](RegisteredDoorbells::place). The caller must
+/// Rings the doorbells in the mask `mask` of the context at this [index](RegisteredDoorbells::place). The caller must
 /// have stored its work. If that context has left, this rings nothing, or needlessly rings the context that has the
 /// index now. Async-signal-safe.
-pub fn wake(place: usize, names: u16) {
+pub fn wake(index: usize, mask: u16) {
     // SAFETY: the table has pinned the handle's slot.
-    process().call(place, |handle| unsafe { ContextRecord::of(handle) }.wake(names));
+    process().call(index, |handle| unsafe { ContextRecord::of(handle) }.wake(mask));
 }
 
 /// Works like [`wake`], and records the trigger in the timeline of that context.
-pub(super) fn wake_for_trigger(place: usize, names: u16, trigger: u16) {
-    process().call(place, |handle| {
+pub(super) fn wake_for_trigger(index: usize, mask: u16, trigger: u16) {
+    process().call(index, |handle| {
         // SAFETY: the table has pinned the handle's slot.
         let record = unsafe { ContextRecord::of(handle) };
         record.timeline.record_trigger(trigger);
-        record.wake(names);
+        record.wake(mask);
     });
 }
 
-/// What a visitor finds of a context.
+/// What the handle in a slot points to.
 #[derive(Debug)]
 struct ContextRecord {
     /// The address of the context's doorbells.
@@ -257,10 +256,10 @@ impl ContextRecord {
         unsafe { &*std::ptr::with_exposed_provenance(handle as usize) }
     }
 
-    fn wake(&self, names: u16) {
+    fn wake(&self, mask: u16) {
         let words = std::ptr::with_exposed_provenance::<[AtomicU32; DOORBELLS]>(self.doorbells);
         // SAFETY: the caller of `register_doorbells` keeps the words mapped as long as this record exists.
-        Doorbells(unsafe { &*words }).wake_mask(names);
+        Doorbells(unsafe { &*words }).wake_mask(mask);
     }
 }
 
@@ -269,7 +268,7 @@ impl ContextRecord {
 #[must_use = "dropping it takes the doorbells out"]
 pub struct RegisteredDoorbells {
     slot: Option<usize>,
-    fork: u32,
+    fork_generation: u32,
     _record: Arc<ContextRecord>,
 }
 
@@ -281,7 +280,7 @@ pub struct RegisteredDoorbells {
 pub unsafe fn register_doorbells(doorbells: Doorbells<'_>, timeline: Arc<Timeline>) -> RegisteredDoorbells {
     let record = Arc::new(ContextRecord { doorbells: std::ptr::from_ref(doorbells.0).expose_provenance(), timeline });
     let handle = Arc::as_ptr(&record).expose_provenance() as u64;
-    RegisteredDoorbells { slot: process().enter(handle), fork: fork_generation(), _record: record }
+    RegisteredDoorbells { slot: process().enter(handle), fork_generation: fork_generation(), _record: record }
 }
 
 impl RegisteredDoorbells {
@@ -295,7 +294,7 @@ impl RegisteredDoorbells {
 impl Drop for RegisteredDoorbells {
     fn drop(&mut self) {
         // A forked child has a new table, in which the slot may belong to another context.
-        if self.fork == fork_generation() {
+        if self.fork_generation == fork_generation() {
             if let Some(slot) = self.slot {
                 process().leave(slot);
             }

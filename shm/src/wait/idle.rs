@@ -1,27 +1,28 @@
-//! Notes that let a wait skip an idle item without touching it.
+//! Lets a wait skip an idle item of its wait set without examining it again. The item has a stamp that caches the
+//! result of the last examination, and a revision counter invalidates all stamps at once.
 //!
 //! # Rules
-//! 1. A thread that changes what a wait has to know about an item then [raises](Revision::raise) the revision.
+//! 1. A thread that changes anything that a wait has to know about an item then [raises](Revision::raise) the revision.
 //! 2. A waiting thread reads the revision, examines an item, and [writes](IdleStamp::write) the result with that
-//!    revision into the item's note.
-//! 3. A note holds only while the revision is unchanged. A waiting thread compares the revision in each of its checks.
+//!    revision into the item's stamp.
+//! 3. A stamp is valid only while the revision is unchanged. A waiting thread compares the revision in each check.
 //!
-//! So a note with the newest revision was written by a thread that has seen every change. The caller may add other
-//! counters that only grow to the revision. Notes and revisions are not in shared memory.
+//! So a stamp with the newest revision was written by a thread that has seen every change. The caller may use the sum
+//! of the revision and other increasing counters as the revision. None of this is in shared memory.
 
 use crate::sync::{AtomicU32, AtomicU64, Ordering};
 
-/// Counts the changes that outdate notes.
+/// Counts the changes that invalidate stamps.
 #[derive(Debug)]
 pub struct Revision(AtomicU64);
 
 impl Revision {
-    /// Starts at a random `first` value, so that no note of another revision counter holds, and no empty note.
+    /// `first` should be random, so that neither an empty stamp nor a stamp from another counter matches.
     pub fn new(first: u64) -> Revision {
         Revision(AtomicU64::new(first))
     }
 
-    /// Outdates all notes. The caller has stored its change.
+    /// Invalidates all stamps. The caller has stored its change.
     pub fn raise(&self) {
         // ORDERING(wait.note): Release: the change comes before the new revision. Pairs with `get`.
         self.raise_with(Ordering::Release);
@@ -47,9 +48,9 @@ pub struct IdleStamp {
 }
 
 impl IdleStamp {
-    /// Writes the note. `value` must be the same in each call.
+    /// Writes the stamp. `value` must be the same in each call.
     pub fn write(&self, revision: u64, value: u32) {
-        // ORDERING(wait.note): Release: the value, and the counters that this thread has read, come before the note's
+        // ORDERING(wait.note): Release: the value, and the counters that this thread has read, come before the stamp's
         // revision. Pairs with `read`.
         self.write_with(revision, value, Ordering::Release);
     }
@@ -59,7 +60,7 @@ impl IdleStamp {
         self.revision.store(revision, order);
     }
 
-    /// The value, if the note was written at this revision.
+    /// The value, if the stamp was written at this revision.
     #[inline]
     pub fn read(&self, revision: u64) -> Option<u32> {
         // ORDERING(wait.note): Acquire; pairs with `write`.

@@ -1,4 +1,4 @@
-//! The object by which a program interrupts its waits.
+//! The object by which a program interrupts its waits. To *arm* a signal is to install the handler that interrupts.
 
 use std::io;
 
@@ -31,10 +31,10 @@ pub enum ArmError {
 /// one since.
 ///
 /// # How soon a signal interrupts
-/// The kernel gives a signal to the first thread of the process, unless that thread blocks it. If more threads are busy
-/// than there are CPUs, the interruption is delayed until that thread is scheduled. A program that cannot wait so long
-/// blocks the signal in all its threads. One thread sleeps until the signal comes (`sigwait`), and then calls
-/// [`interrupt`](Self::interrupt). A thread that wakes up is scheduled at once.
+/// The kernel gives a signal to the main thread of the process, unless that thread blocks it. If more threads are busy
+/// than there are CPUs, the interruption is delayed until that thread is scheduled. To avoid that delay, block the
+/// signal in all threads, and let one thread `sigwait` for it and then call [`interrupt`](Self::interrupt). The kernel
+/// schedules a thread at once when it wakes from a sleep.
 #[derive(Debug)]
 pub struct Interrupt {
     signals: Vec<c_int>,

@@ -28,26 +28,26 @@ pub enum Scheduling {
 const CHECKS_PER_CLOCK: usize = 4;
 
 thread_local! {
-    static KNOWN: Cell<Option<Scheduling>> = const { Cell::new(None) };
+    static CACHED: Cell<Option<Scheduling>> = const { Cell::new(None) };
 }
 
 impl Scheduling {
     /// The scheduling of the calling thread. Only the first call in a thread makes system calls.
     #[inline]
     pub fn of_thread() -> Scheduling {
-        KNOWN.get().unwrap_or_else(Scheduling::ask)
+        CACHED.get().unwrap_or_else(Scheduling::query_kernel)
     }
 
     /// Like [`of_thread`](Self::of_thread), but an ordinary thread asks the kernel whether it still is one.
     pub fn checked() -> Scheduling {
         if Scheduling::of_thread() != Scheduling::RealTime && is_real_time() {
-            KNOWN.set(Some(Scheduling::RealTime));
+            CACHED.set(Some(Scheduling::RealTime));
         }
         Scheduling::of_thread()
     }
 
     #[cold]
-    fn ask() -> Scheduling {
+    fn query_kernel() -> Scheduling {
         let found = if is_real_time() {
             Scheduling::RealTime
         } else if is_bound_to_one_cpu() || usable_cpus() == 1 {
@@ -55,13 +55,13 @@ impl Scheduling {
         } else {
             Scheduling::SeveralCpus
         };
-        KNOWN.set(Some(found));
+        CACHED.set(Some(found));
         found
     }
 }
 
-/// Polls from the time `start` until `found` returns true or `end` is reached, if the calling thread may poll. If
-/// `found` returned true, this returns the last time at which it had not, so no clock is read after a success.
+/// Polls from the time `start` until `found` returns true or `end` is reached, if the calling thread may poll. On
+/// success, returns the last time that was read before it, which saves reading the clock again.
 #[inline]
 pub fn poll_until(start: Deadline, end: Deadline, mut found: impl FnMut() -> bool) -> Option<Deadline> {
     if Scheduling::of_thread() != Scheduling::SeveralCpus {
@@ -77,7 +77,7 @@ pub fn poll_until(start: Deadline, end: Deadline, mut found: impl FnMut() -> boo
         }
         now = Deadline::now();
     }
-    Scheduling::ask();
+    Scheduling::query_kernel();
     None
 }
 

@@ -1,10 +1,12 @@
-//! The signal handler that interrupts, and the handlers that it replaces.
+//! The signal handler that interrupts the waits of this process, and the handlers that it replaces. A signal is *armed*
+//! while at least one `Interrupt` wants it handled in this way.
 //!
 //! Other code installs handlers too, and may remember this one. rclpy, for example, calls the handler that it replaced
 //! from its own, and puts it back when it shuts down. So this handler may be called, or be installed again, when no
 //! [`Interrupt`](super::Interrupt) is left.
 //!
-//! The signal is not moved to a less busy thread: a first thread that sleeps in a system call would not be interrupted.
+//! The kernel usually delivers a signal to the main thread, even if that thread is busy. Redirecting it to another
+//! thread would be faster, but then a system call in which the main thread sleeps would not be interrupted.
 //!
 //! # Rules
 //! 1. When the last `Interrupt` of a signal is dropped, it puts the earlier handler back, but only if this handler is
@@ -24,7 +26,8 @@ use crate::lock::ForkSafe;
 /// A signal that was armed. It stays in the list as long as our handler may be called for it.
 struct Armed {
     signal: c_int,
-    guards: usize,
+    /// How many `Interrupt`s have armed the signal.
+    users: usize,
     /// The handler that ours replaced the first time. It is also stored in [`ORIGINAL`].
     original: sigaction,
     /// A handler that ours replaced when the signal was armed again later. That handler may still call ours.
@@ -52,48 +55,47 @@ fn bit(signal: c_int) -> u64 {
     1u64.checked_shl(signal.wrapping_sub(1) as u32).unwrap_or(0)
 }
 
-/// Arms the signal for one more `Interrupt`.
 pub(super) fn arm(signal: c_int) -> io::Result<()> {
     let mut armed = ARMED.lock();
     let known = armed.iter_mut().find(|known| known.signal == signal);
-    if let Some(known) = known.filter(|known| known.guards > 0) {
-        known.guards += 1;
+    if let Some(known) = known.filter(|known| known.users > 0) {
+        known.users += 1;
         return Ok(());
     }
     // Set the bit before installing the handler, because the signal may arrive at once.
     INTERRUPTING.fetch_or(bit(signal), Ordering::Relaxed);
-    let displaced = replace(signal, Some(&ours())).inspect_err(|_| disarmed(signal))?;
+    let displaced = swap_handler(signal, Some(&ours())).inspect_err(|_| clear_armed_bit(signal))?;
     match armed.iter_mut().find(|known| known.signal == signal) {
         Some(known) => {
-            known.guards = 1;
+            known.users = 1;
             known.later = Some(displaced).filter(|displaced| !is_ours(displaced));
         }
         None => {
             let flag = if displaced.sa_flags & libc::SA_SIGINFO == 0 { 0 } else { WITH_INFO };
             ORIGINAL[signal as usize].store(displaced.sa_sigaction | flag, Ordering::Relaxed);
-            armed.push(Armed { signal, guards: 1, original: displaced, later: None });
+            armed.push(Armed { signal, users: 1, original: displaced, later: None });
         }
     }
     Ok(())
 }
 
-/// Undoes one call of [`arm`].
 pub(super) fn disarm(signal: c_int) {
     let mut armed = ARMED.lock();
     let Some(at) = armed.iter().position(|known| known.signal == signal) else { return };
-    armed[at].guards -= 1;
-    if armed[at].guards > 0 {
+    armed[at].users -= 1;
+    if armed[at].users > 0 {
         return;
     }
-    if replace(signal, None).is_ok_and(|now| is_ours(&now)) {
+    if swap_handler(signal, None).is_ok_and(|now| is_ours(&now)) {
+        // After restoring a later handler, keep the entry: that handler may still call ours.
         let displaced = armed[at].later.take().unwrap_or_else(|| armed.swap_remove(at).original);
         // This cannot fail: the kernel has accepted the handler for this signal before.
-        let _ = replace(signal, Some(&displaced));
+        let _ = swap_handler(signal, Some(&displaced));
     }
-    disarmed(signal);
+    clear_armed_bit(signal);
 }
 
-fn disarmed(signal: c_int) {
+fn clear_armed_bit(signal: c_int) {
     INTERRUPTING.fetch_and(!bit(signal), Ordering::Relaxed);
 }
 
@@ -111,7 +113,7 @@ fn is_ours(action: &sigaction) -> bool {
 }
 
 /// Returns the current handler of a signal, and installs `new` if that is given.
-fn replace(signal: c_int, new: Option<&sigaction>) -> io::Result<sigaction> {
+fn swap_handler(signal: c_int, new: Option<&sigaction>) -> io::Result<sigaction> {
     let mut old = MaybeUninit::uninit();
     // SAFETY: both structs live through the call, which fills `old` when it succeeds; the handler is async-signal-safe
     // and stays loaded (rcl never unloads a middleware).
@@ -130,7 +132,7 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, context: *mut c_voi
     }
     match ORIGINAL.get(signal as usize).map_or(libc::SIG_IGN, |original| original.load(Ordering::Relaxed)) {
         libc::SIG_IGN => {}
-        libc::SIG_DFL => default_of(signal),
+        libc::SIG_DFL => raise_with_default_action(signal),
         // SAFETY: the arguments are those that the handler would have got without ours.
         handler if handler & WITH_INFO != 0 => unsafe {
             std::mem::transmute::<usize, InfoHandler>(handler & !WITH_INFO)(signal, info, context);
@@ -142,8 +144,8 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, context: *mut c_voi
 
 /// Gives the signal its default effect as soon as our handler has returned. Does nothing if other code has installed a
 /// handler since.
-fn default_of(signal: c_int) {
-    if replace(signal, None).is_ok_and(|now| is_ours(&now)) {
+fn raise_with_default_action(signal: c_int) {
+    if swap_handler(signal, None).is_ok_and(|now| is_ours(&now)) {
         // SAFETY: the default is a handler for every signal that has one; both calls are async-signal-safe.
         unsafe {
             libc::signal(signal, libc::SIG_DFL);

@@ -21,7 +21,7 @@ use crate::timeline::Event;
 /// The longest time that [`Trigger::wait_for_fire_calls`] waits for a call of `fire` to return.
 const FIRE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The fence of the protocol. A model leaves it out.
+/// The fence of the protocol. A loom model omits it, to show that it is needed.
 trait Strength {
     /// The fence between setting the flag and reading the index and the mask.
     // ORDERING(park.ring): here the flag is the work, and the index locates the doorbells. Pairs with the fence of the
@@ -44,38 +44,38 @@ pub struct Trigger {
     /// How many calls of [`fire`](Self::fire) have returned.
     ended: AtomicU32,
     /// The index of the doorbells in the table of the process.
-    place: AtomicUsize,
+    context_index: AtomicUsize,
     /// The doorbells of the threads that have waited for this trigger, one bit each.
-    names: AtomicU32,
+    doorbell_mask: AtomicU32,
 }
 
 impl Trigger {
     /// Sets the flag and wakes waiting threads. Async-signal-safe: a few atomic operations, and one futex call for
     /// each doorbell at which a thread sleeps that has waited for this trigger.
     pub fn fire(&self) {
-        self.fire_with::<Full>(|place, names| wake_for_trigger(place, names, Event::subject_of(self)));
+        self.fire_with::<Full>(|index, doorbell_mask| wake_for_trigger(index, doorbell_mask, Event::subject_of(self)));
     }
 
     fn fire_with<S: Strength>(&self, ring: impl FnOnce(usize, u16)) {
         self.begun.fetch_add(1, Ordering::Relaxed);
         self.set.store(true, Ordering::Release);
         S::marked();
-        ring(self.place.load(Ordering::Relaxed), self.names.load(Ordering::Relaxed) as u16);
+        ring(self.context_index.load(Ordering::Relaxed), self.doorbell_mask.load(Ordering::Relaxed) as u16);
         self.ended.fetch_add(1, Ordering::Release);
     }
 
     /// From now on [`fire`](Self::fire) rings the doorbells at this [index](super::RegisteredDoorbells::place). Call
     /// this before parking there.
-    pub fn ring_at(&self, place: usize) {
-        self.place.store(place, Ordering::Relaxed);
+    pub fn ring_at(&self, context_index: usize) {
+        self.context_index.store(context_index, Ordering::Relaxed);
     }
 
     /// From now on [`fire`](Self::fire) rings this doorbell. Call this before parking at it.
     #[inline]
     pub fn listen(&self, doorbell: DoorbellId) {
         let name = u32::from(doorbell.name());
-        if self.names.load(Ordering::Relaxed) & name == 0 {
-            self.names.fetch_or(name, Ordering::Relaxed);
+        if self.doorbell_mask.load(Ordering::Relaxed) & name == 0 {
+            self.doorbell_mask.fetch_or(name, Ordering::Relaxed);
         }
     }
 
@@ -88,7 +88,7 @@ impl Trigger {
     /// Clears the flag, and forgets which doorbells to ring. No thread may be waiting for the trigger.
     pub fn clear(&self) {
         self.set.store(false, Ordering::Relaxed);
-        self.names.store(0, Ordering::Relaxed);
+        self.doorbell_mask.store(0, Ordering::Relaxed);
     }
 
     /// Whether a call of [`fire`](Self::fire) is in progress.
@@ -102,8 +102,8 @@ impl Trigger {
         self.ended.load(Ordering::Acquire).wrapping_sub(begun) as i32 >= 0
     }
 
-    /// Clears the flag, and returns whether it was set. It does not wait for the call of [`fire`](Self::fire) that set
-    /// the flag, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
+    /// Clears the flag, and returns whether it was set. The call of [`fire`](Self::fire) that set the flag may still be
+    /// running, because a woken thread often preempts the one that woke it. This does not wait for that call.
     #[inline]
     pub fn take(&self) -> bool {
         // Most flags are not set. Loading first avoids a write, which would take the cache line away from other waiting
@@ -139,9 +139,9 @@ mod tests {
     #[test]
     fn firing_rings_only_the_doorbells_of_threads_that_have_waited() {
         let (trigger, own) = (Trigger::default(), DoorbellId::of_thread());
-        trigger.fire_with::<Full>(|_, names| assert_eq!(names, 0));
+        trigger.fire_with::<Full>(|_, doorbell_mask| assert_eq!(doorbell_mask, 0));
         trigger.listen(own);
-        trigger.fire_with::<Full>(|_, names| assert_eq!(names, own.name()));
+        trigger.fire_with::<Full>(|_, doorbell_mask| assert_eq!(doorbell_mask, own.name()));
     }
 
     #[test]
@@ -176,7 +176,8 @@ mod models {
         let firing = thread::spawn(move || {
             let (trigger, doorbells) = &*theirs;
             let mut rang = false;
-            trigger.fire_with::<S>(|place, names| rang = names != 0 && Doorbell(&doorbells[place]).wake());
+            trigger
+                .fire_with::<S>(|place, doorbell_mask| rang = doorbell_mask != 0 && Doorbell(&doorbells[place]).wake());
             rang
         });
         let (trigger, doorbells) = &*scene;

@@ -6,10 +6,9 @@
 //!
 //! # The words
 //! - `claim`, from the high bit down: `{item:28 | attempt:12 | member:22 | state:2}`. The state is free, claimed or
-//!   acknowledged. The member is the consumer that has claimed the item. Each claim counts the attempt up, so no two
-//!   claims of a cell are the same word. A consumer that has lost its claim therefore fails in everything that it tries
-//!   with it. No state is 0. So a cell of zeros is lost: somebody has truncated the file, and the state of the item
-//!   is unknown.
+//!   acknowledged. The member is the consumer that has claimed the item. Each claim increments the attempt, so no two
+//!   claims of a cell are the same word, and every operation with an outdated claim fails. No valid state is 0. A cell
+//!   of zeros is *lost*: somebody has truncated the file, and the item's state is unknown.
 //! - `lease`: `{tag:16 | end:48}`: when a claim runs out, in µs of CLOCK_MONOTONIC. The tag says which claim it is: it
 //!   is a hash of the whole `claim` word. 0: no claim has a lease. A consumer may stall before it writes the lease of
 //!   its claim. When the consumer continues later, the tag keeps it from changing the lease of a newer claim.
@@ -52,9 +51,9 @@ const ITEM_BITS: u32 = 28;
 const ATTEMPT_BITS: u32 = 12;
 const MEMBER_BITS: u32 = 22;
 const STATE_BITS: u32 = 2;
-const MEMBER_AT: u32 = STATE_BITS;
-const ATTEMPT_AT: u32 = MEMBER_AT + MEMBER_BITS;
-const ITEM_AT: u32 = ATTEMPT_AT + ATTEMPT_BITS;
+const MEMBER_SHIFT: u32 = STATE_BITS;
+const ATTEMPT_SHIFT: u32 = MEMBER_SHIFT + MEMBER_BITS;
+const ITEM_SHIFT: u32 = ATTEMPT_SHIFT + ATTEMPT_BITS;
 const END_BITS: u32 = 48;
 
 const FREE: u64 = 1;
@@ -87,8 +86,8 @@ pub struct Claim(u64);
 
 impl Claim {
     fn new(item: u64, attempt: u64, member: Member, state: u64) -> Claim {
-        let member = u64::from(member.0) << MEMBER_AT;
-        Claim((item & low(ITEM_BITS)) << ITEM_AT | (attempt & low(ATTEMPT_BITS)) << ATTEMPT_AT | member | state)
+        let member = u64::from(member.0) << MEMBER_SHIFT;
+        Claim((item & low(ITEM_BITS)) << ITEM_SHIFT | (attempt & low(ATTEMPT_BITS)) << ATTEMPT_SHIFT | member | state)
     }
 
     /// The word as it is stored in the cell.
@@ -110,14 +109,13 @@ impl Claim {
     }
 
     fn attempt(self) -> u64 {
-        self.0 >> ATTEMPT_AT & low(ATTEMPT_BITS)
+        self.0 >> ATTEMPT_SHIFT & low(ATTEMPT_BITS)
     }
 
-    /// Whether `item`, which was published, is acknowledged.
     fn is_done(self, item: u64) -> bool {
         // If the cell holds another item, it is a later item, which the producer opened after `item` was acknowledged.
-        let is_of_it = self.0 >> ITEM_AT == item & low(ITEM_BITS);
-        !self.is_lost() && (!is_of_it || self.state() == ACKED)
+        let is_same_item = self.0 >> ITEM_SHIFT == item & low(ITEM_BITS);
+        !self.is_lost() && (!is_same_item || self.state() == ACKED)
     }
 
     /// The `claim` word that the cell has when this claim is given back. The word stays the same until a consumer
@@ -128,14 +126,13 @@ impl Claim {
 
     /// The consumer that has claimed the item.
     pub fn member(self) -> Member {
-        Member((self.0 >> MEMBER_AT & low(MEMBER_BITS)) as u32)
+        Member((self.0 >> MEMBER_SHIFT & low(MEMBER_BITS)) as u32)
     }
 
     fn with_state(self, state: u64) -> Claim {
         Claim(self.0 & !low(STATE_BITS) | state)
     }
 
-    /// The tag in the lease of this claim.
     fn tag(self) -> u64 {
         (self.0 >> STATE_BITS).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> END_BITS
     }
@@ -172,7 +169,7 @@ pub enum ItemStatus {
 /// that it is needed.
 trait Strength {
     // ORDERING(claim.done): Release: the consumer's reads of the sample are over before the producer uses its memory
-    // again. Pairs with `found`.
+    // again. Pairs with `load_claim`.
     const DONE: Ordering = Ordering::Release;
 
     /// Whether a change compares the word in the cell with the expected one.
@@ -180,7 +177,7 @@ trait Strength {
 
     /// The tag of a claim's lease.
     // ORDERING(claim.lease): the two words of a cell are written in no order. None is needed, because the tag says to
-    // which claim a lease belongs. Pairs with `end_of`.
+    // which claim a lease belongs. Pairs with `lease_end`.
     fn tag(claim: Claim) -> u64 {
         claim.tag()
     }
@@ -223,10 +220,10 @@ impl<'a> Cell<'a> {
 
     /// Whether `item`, which was published, is acknowledged.
     pub fn is_done(&self, item: u64) -> bool {
-        self.found().is_done(item)
+        self.load_claim().is_done(item)
     }
 
-    fn found(&self) -> Claim {
+    fn load_claim(&self) -> Claim {
         // ORDERING(claim.done): Acquire: the consumer's reads are over before the producer uses the memory again.
         // ORDERING(claim.last): this load comes after the fence of an acknowledgement. So of two consumers one sees
         // both.
@@ -238,20 +235,20 @@ impl<'a> Cell<'a> {
         Claim(self.claim.load(Ordering::Relaxed)).is_lost()
     }
 
-    /// The status of `item`, which must have been published. `lives` returns whether a consumer is alive.
-    pub fn status(&self, item: u64, clock: Clock, lives: impl FnOnce(Member) -> bool) -> ItemStatus {
-        self.status_with::<Full>(item, clock, lives)
+    /// The status of `item`, which must have been published. `is_alive` returns whether a consumer is alive.
+    pub fn status(&self, item: u64, clock: Clock, is_alive: impl FnOnce(Member) -> bool) -> ItemStatus {
+        self.status_with::<Full>(item, clock, is_alive)
     }
 
-    fn status_with<S: Strength>(&self, item: u64, clock: Clock, lives: impl FnOnce(Member) -> bool) -> ItemStatus {
-        let found = self.found();
+    fn status_with<S: Strength>(&self, item: u64, clock: Clock, is_alive: impl FnOnce(Member) -> bool) -> ItemStatus {
+        let found = self.load_claim();
         if found.is_lost() || found.is_done(item) {
             return ItemStatus::Done;
         }
-        if found.state() != CLAIMED || !lives(found.member()) {
+        if found.state() != CLAIMED || !is_alive(found.member()) {
             return ItemStatus::Open(found);
         }
-        match self.end_of::<S>(found, clock) {
+        match self.lease_end::<S>(found, clock) {
             end if end <= clock.now => ItemStatus::Open(found),
             end => ItemStatus::Busy(end),
         }
@@ -259,7 +256,7 @@ impl<'a> Cell<'a> {
 
     /// When this claim expires. Writes the lease if the claim has none yet, because the consumer that made the claim
     /// may be stalled.
-    fn end_of<S: Strength>(&self, claim: Claim, clock: Clock) -> u64 {
+    fn lease_end<S: Strength>(&self, claim: Claim, clock: Clock) -> u64 {
         // ORDERING(claim.lease): a lease counts only for the claim whose tag it has. Pairs with the store below, of any
         // consumer.
         let lease = self.lease.load(Ordering::Relaxed);
@@ -283,7 +280,7 @@ impl<'a> Cell<'a> {
         let taken = self.swap::<S>(seen, claim, Ordering::Relaxed);
         crash_point!("claim.claimed");
         if taken {
-            self.end_of::<S>(claim, clock);
+            self.lease_end::<S>(claim, clock);
         }
         taken.then_some(claim)
     }

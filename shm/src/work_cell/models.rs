@@ -1,7 +1,7 @@
 //! Models of a work queue's cells (the two words with the state of one item): one consumer gets an item, one
 //! acknowledges it, and somebody notices the last acknowledgement.
 
-use super::{Cell, Claim, Clock, Full, ItemStatus, Member, Strength, CELL_WORDS, FREE, ITEM_AT};
+use super::{Cell, Claim, Clock, Full, ItemStatus, Member, Strength, CELL_WORDS, FREE, ITEM_SHIFT};
 use crate::model;
 use crate::sync::{thread, Arc, AtomicU64, Ordering, Witness};
 
@@ -121,7 +121,7 @@ fn slow_status_check<S: Strength + 'static>() {
 struct SomeBits;
 impl Strength for SomeBits {
     fn tag(claim: Claim) -> u64 {
-        claim.attempt() << 4 | claim.0 >> ITEM_AT & 0xf
+        claim.attempt() << 4 | claim.0 >> ITEM_SHIFT & 0xf
     }
 }
 

@@ -48,7 +48,7 @@ impl Table {
     /// There is no shared memory.
     pub fn create(dir: &DomainDir, name: &str, window: u32, lease: u32) -> Result<Table, CreateError> {
         let window = u64::from(window.min(MAX_ITEMS));
-        let len = length(window);
+        let len = file_len(window);
         let segment = Segment::create_growing(dir, name, len)?;
         if let Err(error) = segment.reserve_pages(0, len) {
             let _ = dir.unlink(name);
@@ -64,26 +64,27 @@ impl Table {
         Ok(table)
     }
 
-    /// Opens the table of a peer that has sent a sample. `Ok(None)` if that peer is not a work queue.
+    /// Opens the table of a peer that has already sent a sample. `Ok(None)` if there is no such file, which means that
+    /// the peer is an ordinary publisher.
     ///
     /// # Errors
     /// See [`TableError`].
     pub fn open(dir: &DomainDir, name: &str) -> Result<Option<Table>, TableError> {
         let path = dir.path_of(name);
         let damaged = || TableError::Damaged { path: path.clone() };
-        let opened = |len| match Segment::open_rw(dir, name, len) {
+        let open_mapped = |len| match Segment::open_rw(dir, name, len) {
             Ok(segment) => Ok(Some(segment)),
             Err(OpenError::Missing { .. }) => Ok(None),
             Err(error) if error.is_refusal() => Err(TableError::Refused(error)),
             Err(_) => Err(damaged()),
         };
-        let Some(head) = opened(HEADER)? else { return Ok(None) };
+        let Some(head) = open_mapped(HEADER)? else { return Ok(None) };
         let header = head.words(0, 1).map_or(0, |word| word[0].load(Ordering::Relaxed));
         let window = header >> MAGIC_BITS & ((1 << WINDOW_BITS) - 1);
         if header & ((1 << MAGIC_BITS) - 1) != MAGIC || !(1..=u64::from(MAX_ITEMS)).contains(&window) {
             return Err(damaged());
         }
-        let segment = opened(length(window))?;
+        let segment = open_mapped(file_len(window))?;
         Ok(segment.map(|segment| Table { segment, window, lease: (header >> 32) * 1000, path }))
     }
 
@@ -96,7 +97,7 @@ impl Table {
         self.window
     }
 
-    /// The time now, and how long a claim holds.
+    /// The time now, and how long a claim lasts.
     pub fn clock(&self) -> Clock {
         Clock { now: Deadline::now().nanos() / 1000, lease: self.lease }
     }
@@ -106,7 +107,7 @@ impl Table {
         Cell::of(self.words(HEADER, self.window as usize * CELL_WORDS), item)
     }
 
-    /// Opens the cell of an item that is sent next.
+    /// Prepares the cell for an item that is about to be sent, as unclaimed.
     ///
     /// # Errors
     /// [`TableError::Damaged`]: the table has lost pages, so no consumer would see the item.
@@ -121,6 +122,8 @@ impl Table {
         }
     }
 
+    /// Checks that an item's cell has survived any truncation of the file.
+    ///
     /// # Errors
     /// [`TableError::Damaged`]: it is no longer known whether this item, which was sent, is acknowledged.
     pub fn check(&self, item: u64) -> Result<(), TableError> {
@@ -142,11 +145,12 @@ impl Table {
     /// The last item up to which all items are acknowledged. `floor` is an earlier result, from which the search
     /// starts.
     pub fn done_up_to(&self, floor: u64, head: u64) -> u64 {
-        let least = floor.max(head.saturating_sub(self.window)).min(head);
-        (least + 1..=head).take_while(|item| self.is_done(*item)).last().unwrap_or(least)
+        // Items older than the window are acknowledged, because their cells were reused.
+        let start = floor.max(head.saturating_sub(self.window)).min(head);
+        (start + 1..=head).take_while(|item| self.is_done(*item)).last().unwrap_or(start)
     }
 }
 
-fn length(window: u64) -> usize {
+fn file_len(window: u64) -> usize {
     HEADER + window as usize * CELL_WORDS * 8
 }

@@ -36,7 +36,7 @@ fn a_steady_camera_keeps_the_buffers_that_a_late_reader_needs() {
     let first = burst(&mut cache, 3, 2 * MIB);
     for period in 0..10 {
         burst(&mut cache, 1, 2 * MIB);
-        cache.tidy(period * PERIOD);
+        cache.tidy(period * IDLE_PERIOD);
     }
     assert!(burst(&mut cache, 3, 2 * MIB).iter().all(|block| first.contains(block)));
 }
@@ -47,11 +47,11 @@ fn the_memory_of_a_burst_goes_back_when_a_period_has_passed_without_it() {
     burst(&mut cache, 8, MIB);
     cache.tidy(0);
     burst(&mut cache, 1, MIB);
-    cache.tidy(PERIOD - 1);
+    cache.tidy(IDLE_PERIOD - 1);
     assert_eq!(cache.bytes(), 8 << 20);
-    cache.tidy(PERIOD);
+    cache.tidy(IDLE_PERIOD);
     assert_eq!(cache.bytes(), 3 << 20, "one in use, and two for a late reader");
-    cache.tidy(2 * PERIOD);
+    cache.tidy(2 * IDLE_PERIOD);
     assert_eq!((cache.bytes(), arena.lock().in_use()), (0, 0));
     assert!(arena.lock().reserved_bytes() <= MIB);
 }

@@ -44,18 +44,21 @@ impl DomainDir {
         check_name(domain)?;
         let (root_dir, parent_name) = (open_root(root)?, access.directory_name());
         let path = root.join(&parent_name).join(domain);
-        let level = |base: &File, name: &str| {
-            match creates.then(|| sys::mkdir_at(base, name, 0o700)) {
-                Some(Err(source)) if source.kind() != ErrorKind::AlreadyExists => {
-                    return Err(DirError::Create { path: path.clone(), source });
+        let open_level = |base: &File, name: &str| {
+            if creates {
+                match sys::mkdir_at(base, name, 0o700) {
+                    Err(source) if source.kind() != ErrorKind::AlreadyExists => {
+                        return Err(DirError::Create { path: path.clone(), source });
+                    }
+                    _ => {}
                 }
-                _ => {}
             }
             let opened = sys::open_at(base, name, libc::O_RDONLY | libc::O_DIRECTORY, 0);
             opened.map_err(|source| DirError::Io { what: "open", path: path.clone(), source })
         };
-        let parent = level(&root_dir, &parent_name)?;
-        let (dir, domain) = (level(&parent, domain)?, domain.to_owned());
+        let parent = open_level(&root_dir, &parent_name)?;
+        let dir = open_level(&parent, domain)?;
+        let domain = domain.to_owned();
         let mount_view = MountView::current();
         Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain, path, mount_view, access, has_owners: false })
     }

@@ -1,12 +1,12 @@
-//! The directory above the domains, which holds all domains of one user or group.
+//! Finds or creates the directory that holds all domains of one user or group, such as `/dev/shm/shoal-1000`.
 //!
 //! The directory is identified by its owner, not by its name. A user has another number in each user namespace, and a
-//! process cannot find out its number outside: `/proc/self/uid_map` shows only the next namespace, and containers often
-//! have two. But the kernel translates the owner of a file into the numbers of the process that asks. Nobody can forge
-//! that owner.
+//! process cannot find out its number outside: `/proc/self/uid_map` maps only to the enclosing namespace, and
+//! containers often nest two. But the kernel translates the owner of a file into the numbers of the process that asks.
+//! Nobody can forge that owner.
 //!
 //! Processes in different namespaces may create directories of different names at the same time. They agree on one:
-//! 1. A process uses a directory only if a scan *after* it has opened the directory chooses that one.
+//! 1. A process opens a directory, scans the root again, and uses the directory only if that scan chooses it too.
 //! 2. A scan that finds several directories removes the empty ones, and chooses one that is not empty.
 //!
 //! So two directories never both get a domain: the later of the two scans would have found both. If a process dies
@@ -21,12 +21,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// How often to wait for other processes to remove their empty directories. In a sticky directory such as `/dev/shm`, a
-/// group member cannot remove the directory of another member, whose process may have died.
+/// How many times to wait for other processes to remove their empty directories, before choosing the first one anyway.
+/// In a sticky directory such as `/dev/shm`, a group member cannot remove the directory of another member, whose
+/// process may have died.
 const MAX_WAITS: usize = 100;
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// The directory of all domains, as one user or group sees it.
+/// The root directory (usually `/dev/shm`), and the user or group whose directory is wanted in it.
 pub(super) struct Root<'a> {
     pub(super) dir: &'a File,
     pub(super) path: &'a Path,
@@ -49,8 +50,12 @@ impl Root<'_> {
             let chosen = match &own[..] {
                 [] => None,
                 [only] => Some(only),
-                [first, ..] => self.remove_empty(&own).or((attempt >= MAX_WAITS).then_some(first)),
+                [first, ..] => match self.remove_empty(&own) {
+                    None if attempt >= MAX_WAITS => Some(first),
+                    in_use => in_use,
+                },
             };
+            // Rule 1: return a directory only if it was already open before this scan.
             opened = match (chosen, opened) {
                 (Some(chosen), Some(opened)) if *chosen == opened.1 => return Ok(opened),
                 (Some(chosen), _) => self.open_own(chosen).ok().flatten().map(|dir| (dir, chosen.clone())),
@@ -69,7 +74,7 @@ impl Root<'_> {
         let own = self.scan()?;
         match own.iter().find(|name| own.len() == 1 || self.is_in_use(name)).or(own.first()) {
             Some(name) => Ok(name.clone()),
-            None if self.is_foreign() => Ok(self.free_name()),
+            None if self.is_foreign() => Ok(self.unused_foreign_name()),
             None => Ok(self.access.directory_name()),
         }
     }
@@ -122,7 +127,7 @@ impl Root<'_> {
     /// Creates the directory of this user or group. `None` if another user took the name first.
     fn create(&self) -> Result<Option<(File, String)>, DirError> {
         let is_foreign = self.is_foreign();
-        let name = if is_foreign { self.free_name() } else { self.access.directory_name() };
+        let name = if is_foreign { self.unused_foreign_name() } else { self.access.directory_name() };
         match (level::enter(self.dir, &name, &self.path.join(&name), self.access), self.access) {
             (Ok(dir), _) => Ok(Some((dir, name))),
             (Err(_), _) if is_foreign && sys::stat_at(self.dir, &name).is_ok() => Ok(None),
@@ -141,7 +146,7 @@ impl Root<'_> {
         self.dir.metadata().is_ok_and(|found| found.uid() == Access::unmapped_uid())
     }
 
-    fn free_name(&self) -> String {
+    fn unused_foreign_name(&self) -> String {
         let mut names = (0..).map(|number| self.access.foreign_name(number));
         names.find(|name| sys::stat_at(self.dir, name).is_err()).unwrap_or_default()
     }

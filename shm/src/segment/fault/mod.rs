@@ -1,11 +1,10 @@
 //! Handles the faults that reading or writing shared memory can cause in this process.
 //!
-//! A page may be gone. Somebody may truncate a mapped file, as its owner does before removing it. Or a page that was
-//! given back is touched while the file system is full. The kernel responds to such a read with the signal SIGBUS,
-//! which would end the process. Checking the length first does not help, because the file can change right after the
-//! check.
+//! **Missing pages.** A mapped file may be truncated, as its owner does before removing it. Or a released page is
+//! touched while the file system is full. The kernel responds to such a read with the signal SIGBUS, which would end
+//! the process. Checking the length first does not help, because the file can change right after the check.
 //!
-//! A message may be edited. A program may write into a message that it has on loan. The message is in its publisher's
+//! **Edited messages.** A program may write into a message that it has on loan. The message is in its publisher's
 //! memory, which is mapped for reading only. The kernel responds to the first write with SIGSEGV.
 //!
 //! So this process installs a handler for both signals:
@@ -14,9 +13,10 @@
 //! 2. If a page is gone, the handler maps a page of zeros in its place, which only this process sees. It records in the
 //!    entry that the mapping is not whole any more, and the read runs again. The zeros are checked like everything that
 //!    a peer may have written.
-//! 3. If the mapping may be edited, the handler records the edit and makes the mapping writable. The kernel then copies
-//!    each page that the program writes to. A fault that is not a write, such as a jump into a message, repeats at
-//!    once. The signal does not distinguish the two on every CPU, so the handler counts: see [`MAX_WRITE_FAULTS`].
+//! 3. If the mapping was made with `Protection::Edit`, the handler records the edit and makes the mapping writable. The
+//!    kernel then copies each page that the program writes to. A fault that is not a write, such as a jump into a
+//!    message, would then repeat forever. Not every CPU reports whether a fault was a write, so the handler limits the
+//!    number of faults: see [`MAX_WRITE_FAULTS`].
 //! 4. Every other fault goes to the handler that was installed before, or has its default effect.
 //!
 //! The handler calls only atomic operations and system calls, because nothing else is safe in a signal handler.
@@ -51,9 +51,9 @@ const LOST: u64 = 1;
 const WRITABLE: u64 = 2;
 const EDITABLE: u64 = 4;
 const EDITED: u64 = 8;
-const UNITS_AT: u32 = 4;
+const UNITS_SHIFT: u32 = 4;
 const UNITS_BITS: u32 = 22;
-const START_AT: u32 = UNITS_AT + UNITS_BITS;
+const START_SHIFT: u32 = UNITS_SHIFT + UNITS_BITS;
 
 /// One word for each mapping, 0 for an unused entry. From the high bit down:
 /// `{start/4096:38 | (length/4096 rounded up) - 1:22 | edited:1 | editable:1 | writable:1 | lost:1}`
@@ -64,8 +64,8 @@ static HAS_LOST_PAGES: AtomicBool = AtomicBool::new(false);
 static PAGE: AtomicUsize = AtomicUsize::new(UNIT);
 
 /// What SIGBUS and SIGSEGV did before this process installed its handler.
-static BUS: OnceLock<libc::sigaction> = OnceLock::new();
-static SEGV: OnceLock<libc::sigaction> = OnceLock::new();
+static PREVIOUS_SIGBUS: OnceLock<libc::sigaction> = OnceLock::new();
+static PREVIOUS_SIGSEGV: OnceLock<libc::sigaction> = OnceLock::new();
 
 /// Whether this process has ever touched a missing page. If not, all its mappings are whole.
 #[inline]
@@ -82,17 +82,17 @@ impl Guard {
     pub(super) fn new(start: *mut u8, len: usize, protection: Protection) -> Guard {
         static HINT: AtomicUsize = AtomicUsize::new(0);
         PAGE.store(page_size(), Ordering::Relaxed);
-        install(libc::SIGBUS, &BUS);
+        install(libc::SIGBUS, &PREVIOUS_SIGBUS);
         let kind = match protection {
             Protection::Read => 0,
             Protection::ReadWrite => WRITABLE,
             Protection::Edit => {
-                install(libc::SIGSEGV, &SEGV);
+                install(libc::SIGSEGV, &PREVIOUS_SIGSEGV);
                 EDITABLE
             }
         };
         let (first, units) = (start.addr() / UNIT, len.div_ceil(UNIT).max(1));
-        let entry = (first as u64) << START_AT | (units as u64 - 1) << UNITS_AT | kind;
+        let entry = (first as u64) << START_SHIFT | (units as u64 - 1) << UNITS_SHIFT | kind;
         let from = HINT.load(Ordering::Relaxed);
         let index = (0..MAX_MAPPINGS)
             .map(|i| (from + i) % MAX_MAPPINGS)
@@ -127,9 +127,9 @@ impl Drop for Guard {
 /// Installs the handler for a signal. The handler is never removed, and the library that contains it is never unloaded.
 fn install(signal: libc::c_int, before: &OnceLock<libc::sigaction>) {
     before.get_or_init(|| {
-        let before = action(signal, None).unwrap_or_else(|_| plain(libc::SIG_DFL));
+        let before = action(signal, None).unwrap_or_else(|_| plain_action(libc::SIG_DFL));
         let handler: extern "C" fn(libc::c_int, *mut libc::siginfo_t, *mut libc::c_void) = on_fault;
-        let mut ours = plain(handler as libc::sighandler_t);
+        let mut ours = plain_action(handler as libc::sighandler_t);
         ours.sa_flags = libc::SA_SIGINFO | libc::SA_ONSTACK;
         // This fails only for a signal that does not exist.
         let _ = action(signal, Some(&ours));
@@ -137,8 +137,7 @@ fn install(signal: libc::c_int, before: &OnceLock<libc::sigaction>) {
     });
 }
 
-/// A `sigaction` with this handler and no flags.
-fn plain(handler: libc::sighandler_t) -> libc::sigaction {
+fn plain_action(handler: libc::sighandler_t) -> libc::sigaction {
     // SAFETY: all zeros is a valid value of this plain structure: no flags, no signal masked.
     let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
     action.sa_sigaction = handler;
@@ -147,7 +146,7 @@ fn plain(handler: libc::sighandler_t) -> libc::sigaction {
 
 /// Returns the current action of a signal, and replaces it with `to` if that is given.
 fn action(signal: libc::c_int, to: Option<&libc::sigaction>) -> io::Result<libc::sigaction> {
-    let mut before = plain(libc::SIG_DFL);
+    let mut before = plain_action(libc::SIG_DFL);
     let to = to.map_or(std::ptr::null(), std::ptr::from_ref);
     // SAFETY: both structures live through the call; a handler, if there is one, is a function for that signal.
     match unsafe { libc::sigaction(signal, to, &mut before) } {
@@ -161,7 +160,7 @@ extern "C" fn on_fault(signal: libc::c_int, info: *mut libc::siginfo_t, context:
     let (code, at) = unsafe { ((*info).si_code, (*info).si_addr()) };
     let is_fault = code > 0;
     let is_handled = match signal {
-        libc::SIGBUS => is_fault && patch(at.addr()),
+        libc::SIGBUS => is_fault && replace_missing_page(at.addr()),
         _ => is_fault && allow_edit(at.addr()),
     };
     if !is_handled {
@@ -173,16 +172,17 @@ extern "C" fn on_fault(signal: libc::c_int, info: *mut libc::siginfo_t, context:
 fn find(at: usize) -> Option<(usize, u64)> {
     let unit = (at / UNIT) as u64;
     let entries = MAPPINGS.iter().map(|entry| entry.load(Ordering::Relaxed));
-    entries.enumerate().find(|(_, entry)| *entry != 0 && unit.wrapping_sub(entry >> START_AT) <= last_unit(*entry))
+    entries.enumerate().find(|(_, entry)| *entry != 0 && unit.wrapping_sub(entry >> START_SHIFT) <= last_unit(*entry))
 }
 
+/// The length of an entry's mapping in units, minus one.
 fn last_unit(entry: u64) -> u64 {
-    entry >> UNITS_AT & ((1 << UNITS_BITS) - 1)
+    entry >> UNITS_SHIFT & ((1 << UNITS_BITS) - 1)
 }
 
 /// Replaces the missing page at `at` with a page of zeros. Returns false if the address is in no listed mapping, or if
 /// there is no memory.
-fn patch(at: usize) -> bool {
+fn replace_missing_page(at: usize) -> bool {
     let Some((index, entry)) = find(at) else { return false };
     MAPPINGS[index].fetch_or(LOST, Ordering::Relaxed);
     HAS_LOST_PAGES.store(true, Ordering::Relaxed);
@@ -199,7 +199,7 @@ fn allow_edit(at: usize) -> bool {
         return false;
     }
     MAPPINGS[index].fetch_or(EDITED, Ordering::Relaxed);
-    let start = std::ptr::without_provenance_mut::<libc::c_void>((entry >> START_AT) as usize * UNIT);
+    let start = std::ptr::without_provenance_mut::<libc::c_void>((entry >> START_SHIFT) as usize * UNIT);
     let len = (last_unit(entry) as usize + 1) * UNIT;
     // SAFETY: the thread that faulted keeps the mapping, and a page that is written to becomes this process's own.
     // munlock: if the process locks its memory (`mlockall`), making it writable would copy all pages at once.
@@ -219,7 +219,6 @@ fn keeping_errno<R>(call: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Maps a page of zeros over the page in which an address is.
 fn map_zero_page(at: usize, writable: bool) -> bool {
     let page = PAGE.load(Ordering::Relaxed);
     let protection = libc::PROT_READ | if writable { libc::PROT_WRITE } else { 0 };
@@ -240,12 +239,12 @@ fn unblock(signal: libc::c_int) {
 
 /// Does what the signal would have done without this handler.
 fn forward_signal(is_fault: bool, signal: libc::c_int, info: *mut libc::siginfo_t, context: *mut libc::c_void) {
-    let before = if signal == libc::SIGBUS { &BUS } else { &SEGV };
-    let before = before.get().copied().unwrap_or_else(|| plain(libc::SIG_DFL));
+    let before = if signal == libc::SIGBUS { &PREVIOUS_SIGBUS } else { &PREVIOUS_SIGSEGV };
+    let before = before.get().copied().unwrap_or_else(|| plain_action(libc::SIG_DFL));
     // The kernel resets a handler with SA_RESETHAND before calling it, so do the same. Crash reporters rely on that:
     // they raise the signal again to get a core dump.
     if before.sa_flags & libc::SA_RESETHAND != 0 {
-        let _ = action(signal, Some(&plain(libc::SIG_DFL)));
+        let _ = action(signal, Some(&plain_action(libc::SIG_DFL)));
     }
     if before.sa_flags & libc::SA_NODEFER != 0 {
         unblock(signal);
@@ -255,7 +254,7 @@ fn forward_signal(is_fault: bool, signal: libc::c_int, info: *mut libc::siginfo_
         libc::SIG_DFL | libc::SIG_IGN => {
             // When this handler returns, a fault repeats and has its default effect. A signal that another process sent
             // does not repeat, so raise it again.
-            let _ = action(signal, Some(&plain(libc::SIG_DFL)));
+            let _ = action(signal, Some(&plain_action(libc::SIG_DFL)));
             if !is_fault {
                 // SAFETY: raise takes no pointer.
                 unsafe { libc::raise(signal) };

@@ -1,20 +1,21 @@
-//! The atomics and threads of std, and the mutex that inherits priority. These atomics may be in mapped memory.
+//! What [`sync`](crate::sync) exports in a build without loom: std's atomics and threads, and the mutex that inherits
+//! priority. The helpers for models (small concurrent tests) are stand-ins here, which run on real threads.
 
 pub use crate::sync::mutex::{Mutex, MutexGuard};
 pub use std::sync::atomic::{fence, AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 pub use std::sync::Arc;
 pub use std::thread;
 
-/// Whether a model explores every order of events (loom), or only runs its scenes many times (std).
+/// Whether a model explores every order of events (loom), or only runs many times (std).
 pub const EXHAUSTIVE: bool = false;
 
 /// The size of an arena's first segment, in bytes.
 pub const FIRST_SEGMENT: usize = 32 * 1024;
 
-/// How often a model runs a scene.
+/// How many times a model runs.
 const RUNS: u64 = 200;
 
-/// Runs a scene many times on real threads, and returns how often.
+/// Runs a model many times on real threads, and returns the number of runs.
 pub fn explore(f: impl Fn() + Send + Sync + 'static) -> u64 {
     for _ in 0..RUNS {
         f();
@@ -22,7 +23,8 @@ pub fn explore(f: impl Fn() + Send + Sync + 'static) -> u64 {
     RUNS
 }
 
-/// Always returns `None`, because real threads do not reliably reveal a missing fence.
+/// Under loom, returns how a weakened model fails. Here always `None`, because real threads do not reliably reveal a
+/// missing fence.
 pub fn refute(_: impl Fn() + Send + Sync + 'static) -> Option<String> {
     None
 }
@@ -60,12 +62,10 @@ pub unsafe fn words_at<'a>(at: *const u8, n: usize) -> Option<&'a [AtomicU64]> {
 pub(crate) struct HeapWords(Box<[AtomicU64]>);
 
 impl HeapWords {
-    /// `n` zeroed words.
     pub(crate) fn new(n: usize) -> HeapWords {
         HeapWords((0..n).map(|_| AtomicU64::new(0)).collect())
     }
 
-    /// All the words.
     pub(crate) fn words(&self) -> &[AtomicU64] {
         &self.0
     }

@@ -9,7 +9,7 @@
 //! 2. Without contention, locking and unlocking are one compare-and-swap each.
 //! 3. Otherwise the kernel queues the thread (`FUTEX_LOCK_PI`), and hands the word to the waiter of the highest
 //!    priority (`FUTEX_UNLOCK_PI`).
-//! 4. A thread that holds the mutex does not wait for it without a time limit, but unwinds with [`SelfDeadlock`].
+//! 4. If the holder locks the mutex again without a time-out, it unwinds with [`SelfDeadlock`] instead of hanging.
 //!
 //! The word is private to the process, so no peer can damage it or die while holding it. All other state is in the
 //! kernel: the mutex allocates nothing, and a thread that holds it across `fork` can unlock it in the child.
@@ -40,14 +40,14 @@ pub struct SelfDeadlock;
 const WAITERS: u32 = 1 << 31;
 
 /// How long a thread sleeps before it tries again, if the kernel refuses to queue it.
-const RETRY: Duration = Duration::from_micros(50);
+const RETRY_INTERVAL: Duration = Duration::from_micros(50);
 
 /// How many real-time threads of this process wait for a mutex. This is only a hint, and needs no memory order.
-static BLOCKED: AtomicU32 = AtomicU32::new(0);
+static BLOCKED_REAL_TIME_THREADS: AtomicU32 = AtomicU32::new(0);
 
 /// Whether a real-time thread waits for some mutex. A thread that holds one must not sleep then.
 pub fn is_real_time_thread_blocked() -> bool {
-    BLOCKED.load(Ordering::Relaxed) > 0
+    BLOCKED_REAL_TIME_THREADS.load(Ordering::Relaxed) > 0
 }
 
 /// The word of a mutex. The product uses std's atomic, because statics cannot hold loom's. The model uses loom's.
@@ -97,9 +97,9 @@ impl RawMutex {
             std::panic::resume_unwind(Box::new(SelfDeadlock));
         }
         let count = u32::from(is_real_time());
-        BLOCKED.fetch_add(count, Ordering::Relaxed);
+        BLOCKED_REAL_TIME_THREADS.fetch_add(count, Ordering::Relaxed);
         let is_locked = self.wait_in_kernel(end);
-        BLOCKED.fetch_sub(count, Ordering::Relaxed);
+        BLOCKED_REAL_TIME_THREADS.fetch_sub(count, Ordering::Relaxed);
         is_locked
     }
 
@@ -120,8 +120,8 @@ impl RawMutex {
             if end.is_some_and(|end| end <= Instant::now()) {
                 return false;
             }
-            // An old kernel or a sandbox lacks the operation. The mutex then works without inheritance.
-            std::thread::sleep(RETRY);
+            // The call failed early, so an old kernel or a sandbox lacks the operation. Poll, without inheritance.
+            std::thread::sleep(RETRY_INTERVAL);
             if self.try_lock() {
                 return true;
             }
@@ -132,7 +132,8 @@ impl RawMutex {
     fn unlock_slow(&self) {
         fence(Full::RELEASED);
         if !self.futex(libc::FUTEX_UNLOCK_PI, None) {
-            // This is a forked child, where the thread has a new ID. The waiters have stayed in the parent.
+            // The kernel refuses in a forked child, where this thread has a new ID. The waiters exist only in the
+            // parent, so clearing the word is enough.
             self.0.store(0, Full::RELEASED);
         }
     }
@@ -194,8 +195,8 @@ unsafe impl lock_api::RawMutexTimed for RawMutex {
 
 /// The kernel's ID of the calling thread, without a system call.
 ///
-/// The C library keeps the ID, also up to date across `fork`, but exposes the ID only in the ID of the thread's
-/// CPU-time clock. Linux defines that as the complement of the thread ID, above three bits for the kind of clock.
+/// The C library caches the ID and updates it after `fork`, but exposes it only inside the ID of the thread's CPU-time
+/// clock. Linux defines that clock ID as `!thread_id << 3`, plus three low bits for the kind of clock.
 #[inline]
 fn thread_id() -> u32 {
     let mut clock: libc::clockid_t = 0;
