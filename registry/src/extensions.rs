@@ -23,7 +23,7 @@ fn add_with(counter: &AtomicU64, inc: u64, order: Ordering) -> u64 {
     counter.fetch_add(inc, order).wrapping_add(inc)
 }
 
-/// The counters that a whole domain shares: one atomic word each, in the registry file. A forked child has none.
+/// The counters that a whole domain shares: one atomic word each, in the registry file. A forked child cannot use them.
 ///
 /// Most bytes in shared memory have one writer. Counters are an exception: any member may add to a counter or set it. A
 /// process that dies has either added its amount or has not. All counters are 0 when the first process joins the
@@ -139,7 +139,7 @@ impl<'a> Turns<'a> {
         self.registry.lock.is_held_by_another(PLAYER_BYTE).unwrap_or(false)
     }
 
-    /// Ends the run for every context that is in one, also if an earlier player has begun that run.
+    /// Ends the run for every context that is in one, even if an earlier player began that run.
     pub fn end_lock_step(self, _: &PlayerLock) {
         for ctx in 0..self.registry.map.header().contexts_high() as u16 {
             if self.turn_cell(ctx).is_some_and(|cell| cell.end_run()) {
@@ -149,6 +149,7 @@ impl<'a> Turns<'a> {
     }
 }
 
+/// The low bits of a [`Member`] are the index of its context.
 const INDEX_BITS: u32 = 12;
 
 /// The contexts of a domain as the consumers of work queues.

@@ -4,14 +4,14 @@
 //! Each context exclusively locks one byte of a lock file, its life byte. The kernel releases that lock when the
 //! context's process dies.
 //!
-//! To answer a question about one byte, the kernel goes through all locks of the file. With a thousand contexts in one
-//! file, checking all of them would take a million steps. So the first 64 contexts use the file `lock`, and each
-//! further group of 64 has its own file. All members of the domain hold byte 0 of `lock`, and nobody removes a file
-//! while any process holds that byte. So a name leads all members to the same file.
+//! To test one byte, the kernel walks through all locks of the file. With a thousand contexts in one file, checking all
+//! of them would take a million steps. So the first 64 contexts use the file `lock`, and each further group of 64 has
+//! its own file. All members of the domain hold byte 0 of `lock`, and nobody removes a file while any process holds
+//! that byte. So a name leads all members to the same file.
 //!
 //! Somebody else may remove these files, though. `lock` is the only one that all members keep open, so every context
-//! also locks its byte there. A probe asks `lock` about a later context only if the context's own file shows it as
-//! dead.
+//! also locks its byte there. For a context beyond the first 64, a probe tests `lock` only if the byte in its group's
+//! file is unlocked.
 
 use crate::layout::{exit_status, open_process, LOCK, MAX_CONTEXTS};
 use shoal_shm::lock::LockFile;
@@ -36,7 +36,6 @@ fn file_of(index: usize) -> String {
     }
 }
 
-/// The offset of a context's life byte in its lock file.
 fn byte_of(index: usize) -> u64 {
     1 + index as u64
 }
@@ -76,8 +75,8 @@ impl Drop for LivenessLock {
     }
 }
 
-/// Asks the kernel which contexts are alive. The probe keeps only one further lock file open, so ask for contexts in
-/// ascending order.
+/// Asks the kernel which contexts are alive. The probe keeps only one group's file open, so it is fastest in ascending
+/// order of contexts.
 pub(crate) struct LivenessProbe<'a> {
     dir: &'a DomainDir,
     lock: &'a LockFile,
@@ -95,8 +94,8 @@ impl<'a> LivenessProbe<'a> {
     pub(crate) fn is_alive(&mut self, index: usize) -> bool {
         let byte = byte_of(index);
         let held = self.file(index).and_then(|file| file.is_held_by_another(byte));
-        held.unwrap_or_else(|error| error.kind() != io::ErrorKind::NotFound)
-            || (index >= CONTEXTS_PER_FILE && self.lock.is_held_by_another(byte).unwrap_or(true))
+        let is_held_in_group_file = held.unwrap_or_else(|error| error.kind() != io::ErrorKind::NotFound);
+        is_held_in_group_file || (index >= CONTEXTS_PER_FILE && self.lock.is_held_by_another(byte).unwrap_or(true))
     }
 
     /// The lock file of this context, opened if necessary.

@@ -195,10 +195,11 @@ impl Registry {
         self.timeline.record(Step::Take, reader.id.index as u16, now);
     }
 
-    /// Records that a reader of this context has skipped samples, as its depth asks.
+    /// Records that a reader of this context has skipped samples because newer ones filled its KEEP_LAST queue.
     #[inline(never)]
     pub fn record_skipped(&self, reader: SlotId) {
         if let Some((record, skips)) = self.map.record(reader.index).zip(self.map.skips(reader.index)) {
+            // The time of the last take is the sample's send time plus its age at that take.
             Skips::add(skips, record.newest().saturating_add(record.last_age()));
         }
     }
@@ -211,7 +212,7 @@ impl Registry {
         }
     }
 
-    /// What the threads of this context do. It records nothing until it is given a file.
+    /// The log of what this context's threads do. It records nothing until it is given a file.
     #[inline]
     pub fn timeline(&self) -> &Timeline {
         &self.timeline
@@ -237,12 +238,10 @@ impl Registry {
         self.index
     }
 
-    /// Whether this member has an entry in the context table.
     pub(crate) fn has_entry(&self) -> bool {
         self.index != NO_ENTRY
     }
 
-    /// This context's entry.
     #[inline]
     pub(crate) fn entry(&self) -> Option<ContextEntry<'_>> {
         self.map.reserved_context(usize::from(self.index))
@@ -319,7 +318,7 @@ impl Registry {
             return None;
         }
         let process = Process(open_process(entry.process().0).ok()?);
-        // Check this last. If the context is still alive, no other process had its PID.
+        // Check this last: if the context is still alive, its PID was not reused before the handle was opened.
         (process.status().is_ok() && self.context_alive(ctx, ctx_id)).then_some(process)
     }
 
@@ -361,8 +360,8 @@ fn pid_namespace() -> Option<u32> {
     std::fs::metadata("/proc/self/ns/pid").ok()?.ino().try_into().ok()
 }
 
-/// Where a new context starts to search for a free slot. The earlier blocks were full when the last one was added.
-/// Contexts start at different slots, so that those which join together rarely claim the same one.
+/// Where a new context starts to search for a free slot. That is in the last block, because the earlier ones were full
+/// when it was added. Contexts start 16 slots apart, so that those which join together rarely claim the same one.
 fn first_hint(slots: usize, context: u16) -> usize {
     let last_block = slots.saturating_sub(1) / BLOCK * BLOCK;
     let spread = last_block + usize::from(context) * 16;

@@ -1,4 +1,7 @@
 //! Frees the memory in the files of a context that has left or died.
+//!
+//! Unlinking a file frees nothing while a sleeping or stopped reader still maps it. So the pages are released first,
+//! except those that a hazard protects. If readers still want some samples, the files stay and only single blocks go.
 
 use crate::graph::entity::SlotId;
 use crate::memory::hazards::HazardScan;
@@ -11,7 +14,7 @@ use shoal_shm::ring::ChunkRef;
 use shoal_shm::sync::{fence, Ordering};
 use shoal_shm::timeline;
 
-/// If a segment is removed anyway, freeing up to this many bytes beforehand is not worth the system calls.
+/// A segment of up to this many bytes is just unlinked: releasing its pages first is not worth the system calls.
 const SMALL_SEGMENT: u64 = 128 << 10;
 
 /// The files of one context, which need not be the caller's.
@@ -27,12 +30,11 @@ impl<'a> ContextFiles<'a> {
         Self { registry, ctx, id }
     }
 
-    /// What the name of each file begins with.
     fn prefix(self) -> String {
         format!("{:016x}.", self.id)
     }
 
-    /// Frees the large blocks that no reader holds, except the samples of the slots with these indices.
+    /// Frees the large blocks that no reader holds, except the samples of the data writers in the slots `except`.
     pub(crate) fn evict_offers(self, except: &[u32]) {
         let evictor = Shortage::of(self.registry).evictor();
         let hazards = HazardScan::of(self.registry.graph());
@@ -54,7 +56,7 @@ impl<'a> ContextFiles<'a> {
         senders
     }
 
-    /// `None` for a block without a sample, and if the sample's data writer has lost its slot.
+    /// The data writer of the sample in a block. `None` for a spare, or if the writer has lost its slot.
     fn sender_of(self, offer: &EvictableBlock) -> Option<SlotId> {
         SlotId::of_word(offer.sample?.route.sender).filter(|sender| self.registry.graph().slot_state(*sender).is_some())
     }
@@ -64,17 +66,17 @@ impl<'a> ContextFiles<'a> {
         let _ = self.registry.dir.unlink(&timeline::file_name(self.id));
     }
 
-    /// Frees and unlinks the files of a context that has no slots any more. If this returns false, its entry has to
-    /// stay for the next process that cleans up after dead contexts.
+    /// Frees and unlinks the files of a context that has no slots any more. If this returns false, the context's entry
+    /// must stay, so that the next reaper tries again.
     pub(crate) fn unlink(self) -> bool {
         self.empty_segments(SMALL_SEGMENT);
         let prefix = self.prefix();
         self.registry.dir.remove_files(|name| name.starts_with(&prefix))
     }
 
-    /// Frees the pages of a context whose slots are gone or name no ring. A reader that sleeps or is stopped would
-    /// otherwise keep the pages allocated through its mappings. A segment in which a reader holds a message loses only
-    /// its other large blocks. Only segments with `more_than` this many bytes are freed.
+    /// Releases the pages of each segment that occupies more than `more_than` bytes. The context's slots must be freed,
+    /// or their ring descriptors cleared. A segment in which a reader holds a message loses only its other large
+    /// blocks.
     fn empty_segments(self, more_than: u64) {
         // ORDERING(hazard.reuse): the context's slots are freed or their descriptors cleared, then comes the fence,
         // then the hazards are read. A reader checks both after its own fence, as it checks the ring's slot.
@@ -106,12 +108,11 @@ impl<'a> ContextFiles<'a> {
         for hot in closed.iter().filter_map(|&index| self.registry.map.hot(index)) {
             hot.ring().store(0, Ordering::Relaxed);
         }
-        // An offer that stayed would make other evictors count on pages that are free already.
+        // Evict the offers too. Otherwise other evictors would expect to gain pages that are free already.
         self.evict_offers(&[]);
         self.empty_segments(0);
     }
 
-    /// How many bytes the files of a context take.
     pub(crate) fn bytes(self) -> u64 {
         self.registry.dir.bytes_of_files(&self.prefix())
     }

@@ -5,8 +5,8 @@
 //! steps below. Each step may be repeated: if the reaper dies, the kernel releases the byte, the entry stays DEAD, and
 //! the next reaper starts from the first step.
 //!
-//! 1. Mark the entries of all dead contexts as DEAD, before reading any slot. So no reader in a dead context makes a
-//!    data writer keep samples.
+//! 1. Mark the entries of all dead contexts as DEAD, before reading any slot. Otherwise a data writer's samples might
+//!    be kept for a reader that is dead too.
 //! 2. Clear the context's watch bit (its request to be woken for graph changes) and its hazards.
 //! 3. Go through its slots. CLAIMED slots become free. Data writers with samples that a live reader wants are closed,
 //!    and stay. All other slots become DYING (which increments the change counters and wakes watchers) and then free.
@@ -16,14 +16,14 @@
 //!    free the large blocks that the slots which stay do not need. The reaper may also [evict](Unread::Evict) the
 //!    samples of the slots that stay.
 //!
-//! While a reaper holds a life byte, that context seems alive to other processes, although its memory is about to be
-//! free. So the reaper first takes a shared lock on [`REAPERS_BYTE`], and keeps that lock until it is done. A process
-//! that has swept, and then finds no such lock, knows that no other reaper is still at work on a context that it
-//! skipped. The kernel orders these locks, and releases them if the reaper dies.
+//! While a reaper holds a life byte, other processes take that context for alive and skip it, although its memory is
+//! about to be free. To let them notice that, the reaper holds a shared lock on [`REAPERS_BYTE`] during all its work.
+//! If a process finds no such lock after its own sweep, no context that it skipped is still being reaped. The kernel
+//! orders these locks, and releases them if the reaper dies.
 //!
-//! A context that stays is marked as *reaped*. Later sweeps check all reaped contexts in one search, without a lock,
-//! and repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see
-//! `memory::closed_budget`).
+//! A context whose entry stays for its closed data writers is marked as *reaped*. Later sweeps check all reaped
+//! contexts in one search, without a lock, and repeat the steps only for those with a slot that is no longer wanted, or
+//! that exceeds the budget (see `memory::closed_budget`).
 
 use crate::cleanup::context_files::ContextFiles;
 use crate::graph::entity::{Kind, SlotId};
@@ -52,6 +52,7 @@ enum End {
     Left,
     /// Its process has exited with status 0, but without a shutdown.
     Succeeded,
+    /// Its process was killed, crashed, or exited with another status.
     Failed,
 }
 
@@ -85,7 +86,7 @@ impl<'a> Reaper<'a> {
         LivenessLock::try_take(&self.registry.dir, &self.registry.lock, index).ok()?
     }
 
-    /// Finds and reaps dead contexts, of which at most `max_kept` stay.
+    /// Finds and reaps dead contexts. At most `max_kept` of them keep their entries for unread samples.
     pub(crate) fn find_and_reap(&self, unread: Unread, max_kept: usize) {
         let mut probe = LivenessProbe::new(&self.registry.dir, &self.registry.lock);
         // Ask the kernel first, so that nothing of a live context is touched.
@@ -101,7 +102,8 @@ impl<'a> Reaper<'a> {
         self.review_reaped(unread, max_kept);
     }
 
-    /// Reaps again those reaped contexts of which something can be freed.
+    /// Reaps a reaped context again if one of its closed data writers is no longer wanted or exceeds the budget, or if
+    /// its samples are to be evicted.
     fn review_reaped(&self, unread: Unread, max_kept: usize) {
         let reaped = reaped(self.registry);
         if reaped.is_empty() {
@@ -112,15 +114,16 @@ impl<'a> Reaper<'a> {
         let is_wanted =
             |slot: SlotId| self.graph.word(slot.index).is_some_and(|it| !lingering.is_unwanted(slot.index, it));
         let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
-        let mut staying: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
+        // The contexts all of whose closed data writers stay.
+        let mut unchanged: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
         let mut excess = Budget::of_domain(&self.registry.dir).choose(wanted, max_kept);
-        self.spare_small_writers(&mut excess);
+        self.exempt_small_writers(&mut excess);
         excess.retain(|writer| lingering.may_drop(writer.slot.index, writer.must_go));
         for context in unwanted.iter().map(|writer| writer.context).chain(excess.iter().map(|writer| writer.context)) {
-            staying.remove(&context.into());
+            unchanged.remove(&context.into());
         }
         for (index, bytes) in reaped {
-            if !staying.contains(&index) || (unread == Unread::Evict && bytes > SMALL_FILES) {
+            if !unchanged.contains(&index) || (unread == Unread::Evict && bytes > SMALL_FILES) {
                 self.reap(index, unread, &excess);
             }
         }
@@ -128,12 +131,13 @@ impl<'a> Reaper<'a> {
 
     /// A context whose files are too large first loses only its data writers with large samples. The next sweep finds
     /// out whether that was enough.
-    fn spare_small_writers(&self, excess: &mut Vec<Excess>) {
+    fn exempt_small_writers(&self, excess: &mut Vec<Excess>) {
         let mut large = HashMap::new();
         excess.retain(|writer| {
-            let Some(entry) = self.graph.map.context(writer.context.into()).filter(|_| writer.is_for_bytes) else {
+            let Some(entry) = self.graph.map.context(writer.context.into()) else { return true };
+            if !writer.is_for_bytes {
                 return true;
-            };
+            }
             let files = ContextFiles::of(self.registry, writer.context, entry.id());
             let senders = large.entry(writer.context).or_insert_with(|| files.large_senders());
             senders.is_empty() || senders.contains(&writer.slot)
@@ -219,7 +223,7 @@ impl<'a> Reaper<'a> {
         let lingering = Lingering::of(self.graph, slots.len());
         for (index, word) in &mut slots {
             let slot = SlotId { index: *index, incarnation: word.incarnation() };
-            // The data writers that were dropped before this one have left less room for notices.
+            // Check `may_drop` again: each dropped data writer uses up room in which its readers record the loss.
             let is_excess = excess
                 .iter()
                 .any(|writer| writer.slot == slot && lingering.may_drop(writer.slot.index, writer.must_go));

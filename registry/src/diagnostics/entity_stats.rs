@@ -53,7 +53,8 @@ impl Observer {
     /// The statistics of an entity. `None` if another entity has reused its slot.
     pub fn stats(&self, of: &Detail) -> Option<EntityStats> {
         let (cell, record) = (self.map.cell(of.slot.index)?, self.map.record(of.slot.index)?);
-        // An older release leaves the words that it does not know as the slot's previous owner wrote them.
+        // An older release does not reset the words that it does not know, so they may be left from the slot's previous
+        // owner. Read each word only if the owner has the capability for it.
         let owner = self.map.capabilities(of.ctx, of.ctx_id);
         let (word, stats) = seqlock::read(cell, |_| {
             let (rejected, newest_taken, gone) = (record.rejections(), record.newest(), record.gone());
@@ -98,7 +99,7 @@ impl Map {
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
         let now = Word(cell.load(Ordering::Relaxed));
-        let is_unused = is_or_was(now, SlotId { index, incarnation: word.incarnation() });
-        Some(Departed { detail: parse(index, &copied).filter(|_| is_unused)?, gone, has_taken })
+        let is_same_entity = is_or_was(now, SlotId { index, incarnation: word.incarnation() });
+        Some(Departed { detail: parse(index, &copied).filter(|_| is_same_entity)?, gone, has_taken })
     }
 }

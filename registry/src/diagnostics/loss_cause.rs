@@ -5,7 +5,7 @@
 pub enum LossCause {
     /// More messages arrived than KEEP_ALL, a service or a client keeps.
     Overflow = 0,
-    /// They exceeded the bounds of the configuration file.
+    /// The subscription lagged further behind than its bounds in the configuration file allow.
     Bounds = 1,
     /// Shared memory was short.
     Shortage = 2,
@@ -19,17 +19,18 @@ pub enum LossCause {
     Undecodable = 6,
     /// A bridge could not pass them on.
     OnTheWay = 7,
-    /// Their data writers had ended, and exceeded the budget for that.
+    /// Their data writers had ended, and were dropped because the domain keeps only a limited number of those.
     Ended = 8,
-    /// They were gone before the filter saw them, and may have been accepted.
+    /// They were overwritten before the content filter saw them. It might have accepted them.
     Unfiltered = 9,
     /// The endpoint has dropped its own requests or responses. Their reader counts them.
     Dropped = 10,
-    /// The depth of a late joiner leaves out whole publishers. The total is the length of all their histories.
+    /// A late joiner's depth is less than the total length of all publishers' histories, so it gets nothing from some
+    /// publishers. The reported count is that total.
     LeftOut = 11,
-    /// The depth has replaced them, although the user seems to expect every message.
+    /// Newer messages replaced them in a KEEP_LAST queue, although the user seems to expect every message.
     Depth = 12,
-    /// They may have been sent while a bridge was not connected, which it is again.
+    /// A bridge was disconnected for a while, and messages might have been sent meanwhile.
     Interruption = 13,
 }
 

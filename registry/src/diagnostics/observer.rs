@@ -1,5 +1,8 @@
 //! Inspecting a domain without joining it. An observer takes no entry, holds no lock and stores nothing, so the
 //! domain's members cannot notice the observer.
+//!
+//! If the domain's directory shows no members, its files may have been removed while nodes still run. The observer then
+//! gets the open files from those survivors.
 
 use crate::diagnostics::version::Version;
 use crate::graph::snapshot::{Detail, Usage};
@@ -128,6 +131,7 @@ pub struct Observer {
     pub(crate) lock: LockFile,
     dir: Arc<DomainDir>,
     registry: Metadata,
+    /// Whether the registry and the lock file still had their names in the directory when they were opened.
     is_linked: bool,
 }
 
@@ -138,18 +142,18 @@ impl Observer {
     /// See [`ObserveError`]. A domain that does not exist is an error.
     pub fn open(root: &Path, access: Access, domain: &str) -> Result<Observer, ObserveError> {
         crate::membership::clock::use_host_clock();
-        let named = Observer::open_named(root, access, domain);
-        let is_empty = match &named {
+        let by_path = Observer::open_by_path(root, access, domain);
+        let is_empty = match &by_path {
             Ok(observer) => !observer.has_members(),
             Err(error) => matches!(error, ObserveError::Nobody { .. }),
         };
         if !is_empty {
-            return named;
+            return by_path;
         }
         let path = DomainDir::parent_of(root, access).join(domain);
         let dir = DomainDir::open(root, access, domain).ok();
         match (recovery::find(&path, dir.as_ref()), dir) {
-            (Survivors::None, _) => named,
+            (Survivors::None, _) => by_path,
             (Survivors::Reachable(files), Some(dir)) => {
                 let fail = |source| ObserveError::Io { path: path.clone(), source };
                 let lock = LockFile::reopen(&files.lock).map_err(fail)?;
@@ -157,14 +161,14 @@ impl Observer {
             }
             // The members may have created the domain just now.
             _ => {
-                let named = Observer::open_named(root, access, domain).ok();
-                named.filter(Observer::has_members).ok_or(ObserveError::Removed { path })
+                let by_path = Observer::open_by_path(root, access, domain).ok();
+                by_path.filter(Observer::has_members).ok_or(ObserveError::Removed { path })
             }
         }
     }
 
     /// Opens the files that the domain's directory has now.
-    fn open_named(root: &Path, access: Access, domain: &str) -> Result<Observer, ObserveError> {
+    fn open_by_path(root: &Path, access: Access, domain: &str) -> Result<Observer, ObserveError> {
         let dir = match DomainDir::open(root, access, domain) {
             Err(DirError::Io { source, path, .. } | DirError::NoRoot { source, path })
                 if source.kind() == io::ErrorKind::NotFound =>
@@ -297,16 +301,16 @@ impl Observer {
 /// `observer` is the domain that newcomers join, if there is one. Reads the open files of all processes.
 pub fn has_survivors(path: &Path, observer: Option<&Observer>) -> bool {
     let check = || {
-        let named = || path.join(LOCK).metadata().map_or(0, |found| found.ino());
-        let own = observer.filter(|observer| observer.has_members()).map_or_else(named, |it| it.lock.inode());
+        let by_path = || path.join(LOCK).metadata().map_or(0, |found| found.ino());
+        // The inode of the lock file that newcomers use. Members with another lock file are survivors.
+        let own = observer.filter(|observer| observer.has_members()).map_or_else(by_path, |it| it.lock.inode());
         Beacon::open(path, own).is_ok_and(|beacon| beacon.sees_others())
             || recovery::members_in_proc(path).iter().any(|process| !process.uses_lock(own))
     };
-    // A domain that is created during the first check looks like survivors.
+    // Check twice: the members of a domain that is created during the first check would look like survivors.
     check() && check()
 }
 
-/// Counts the locks that live contexts hold.
 fn count_live_contexts(dir: &DomainDir, lock: &LockFile) -> usize {
     let mut probe = LivenessProbe::new(dir, lock);
     (0..MAX_CONTEXTS).filter(|&i| probe.is_alive(i)).count()

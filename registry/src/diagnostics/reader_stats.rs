@@ -50,16 +50,19 @@ impl AgeSum {
         (self.0.wrapping_sub(earlier.0) & ((1 << COUNT_BITS) - 1)) as u32
     }
 
-    /// The mean age in ns of the samples that were taken after the reading `earlier`. `None` if there were none, or if
-    /// their approximate number `takes` shows that the count has wrapped around.
+    /// The mean age in ns of the samples that were taken after the reading `earlier`. `takes` is their approximate
+    /// number from another counter. `None` if there were none, or so many that this count might have wrapped around.
     pub fn mean_since(self, earlier: AgeSum, takes: u32) -> Option<u64> {
+        if takes >= 1 << (COUNT_BITS - 1) {
+            return None;
+        }
         let microseconds = self.0.wrapping_sub(earlier.0) >> COUNT_BITS;
-        (microseconds * 1000).checked_div(self.takes_since(earlier).into()).filter(|_| takes < 1 << (COUNT_BITS - 1))
+        (microseconds * 1000).checked_div(self.takes_since(earlier).into())
     }
 }
 
-/// When a subscription has skipped samples, in ns. It shows an observer that measures for only a second whether the
-/// skipping is over, or comes back.
+/// When a subscription has skipped samples, in ns. From these times, an observer that watches for only a second can
+/// still tell whether the skipping has stopped or recurs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Skips {
     /// The time of its last take before it skipped, by CLOCK_MONOTONIC. 0: it has never skipped.
@@ -73,7 +76,8 @@ impl Skips {
         Skips { last: last.load(Ordering::Relaxed), longest_gap: longest_gap.load(Ordering::Relaxed) }
     }
 
-    /// Records a skip after the take at `last_take`. A reader that has never taken is still starting.
+    /// Records a skip after the take at `last_take`. Skips before the first take (`last_take` is 0) are part of
+    /// start-up, and do not count.
     pub(crate) fn add(words: &[AtomicU64; 2], last_take: u64) {
         let before = Skips::load(words);
         words[0].store(last_take, Ordering::Relaxed);

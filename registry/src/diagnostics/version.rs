@@ -2,8 +2,8 @@
 //! depend on capabilities.
 //!
 //! A context stores its id and the distribution's name in its entry before the entry becomes LIVE, and never changes
-//! them. Older releases leave both words as the entry's previous owner wrote them, so the name is valid only next to
-//! the right id.
+//! them. Older releases write neither word, so both may be left from the entry's previous owner. The name is therefore
+//! valid only if the id beside it matches.
 
 use std::sync::OnceLock;
 

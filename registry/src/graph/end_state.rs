@@ -1,6 +1,9 @@
 //! How a publisher's stream ended: the publisher finished it, or the death of its process broke it.
 //!
 //! A publisher may also divide its stream into days. The stream continues after the end of a day.
+//!
+//! These facts stay readable after the slot is freed, until another entity reuses it. So each function reads the data
+//! first, and then checks in the directory word that the slot was not reused.
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
@@ -68,17 +71,18 @@ impl<'a> Endings<'a> {
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
-        let still = |word: Word| is_or_was(word, s);
-        ending.filter(|_| still(word) && self.graph.word(s.index).is_some_and(still))
+        let is_same_entity = |word: Word| is_or_was(word, s);
+        ending.filter(|_| is_same_entity(word) && self.graph.word(s.index).is_some_and(is_same_entity))
     }
 
     /// The ended days of this publisher, if more than `known` days have ended. Also `None` if another entity has reused
     /// the slot.
     pub fn days_after(self, s: SlotId, ctx_id: u64, known: u64) -> Option<Days> {
-        let still = |word: Word| is_or_was(word, s);
-        let (word, hot) = (self.graph.word(s.index).filter(|word| still(*word))?, self.graph.map.hot(s.index)?);
-        let may_have = word.kind() == Some(Kind::Publisher) && hot.qos().had_days();
-        let words = self.graph.map.day_words(s.index).filter(|_| may_have)?;
+        let is_same_entity = |word: Word| is_or_was(word, s);
+        let (word, hot) =
+            (self.graph.word(s.index).filter(|word| is_same_entity(*word))?, self.graph.map.hot(s.index)?);
+        let has_days = word.kind() == Some(Kind::Publisher) && hot.qos().had_days();
+        let words = self.graph.map.day_words(s.index).filter(|_| has_days)?;
         let count = ending::days(words);
         if count <= known || hot.ctx_id() != ctx_id {
             return None;
@@ -90,13 +94,13 @@ impl<'a> Endings<'a> {
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
-        self.graph.word(s.index).is_some_and(still).then_some(Days { count, ends })
+        self.graph.word(s.index).is_some_and(is_same_entity).then_some(Days { count, ends })
     }
 
     /// Whether a publisher left the graph because its process died. False if the publisher was deleted, or if another
     /// entity has reused the slot.
     pub fn died(self, s: SlotId, ctx_id: u64) -> bool {
-        let is_its_end = |word: Word| match word.state() {
+        let has_left_graph = |word: Word| match word.state() {
             Some(SlotState::Closed | SlotState::Dying) => word.incarnation() == s.incarnation,
             Some(SlotState::Free) => word.incarnation() == s.incarnation.wrapping_add(1),
             _ => false,
@@ -106,7 +110,7 @@ impl<'a> Endings<'a> {
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
-        died && is_its_end(word) && self.graph.word(s.index).is_some_and(is_its_end)
+        died && has_left_graph(word) && self.graph.word(s.index).is_some_and(has_left_graph)
     }
 
     /// What has become of a node or endpoint.
@@ -116,6 +120,7 @@ impl<'a> Endings<'a> {
         // next owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
         let Some(word) = self.graph.word(s.index) else { return EntityState::Left };
+        // Freeing a slot increments its incarnation.
         let is_free = word.state() == Some(SlotState::Free);
         if word.incarnation() != s.incarnation.wrapping_add(is_free.into()) {
             return EntityState::Left;
@@ -127,7 +132,7 @@ impl<'a> Endings<'a> {
         }
     }
 
-    /// The nodes that have died, as far as their slots have not been reused. The graph may never have shown them.
+    /// The nodes that have died, and whose slots have not been reused. The graph may never have shown them.
     pub fn dead_nodes(self) -> Vec<Detail> {
         let departed = (0..self.graph.map.slots() as u32).filter_map(|index| self.graph.map.departed_from(index));
         let dead = departed.filter(|it| it.detail.kind == Kind::Node && it.gone.died && !it.gone.has_succeeded);

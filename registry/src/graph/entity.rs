@@ -61,8 +61,8 @@ impl Kind {
         }
     }
 
-    /// The kind of reader for which a closed data writer of this kind keeps its samples. The `pending` and `draining`
-    /// bit masks of these readers say whether any are unread.
+    /// The kind of reader for which a closed data writer of this kind keeps its samples. The unread masks of these
+    /// readers show whether any are unread.
     pub(crate) fn lingers_for(self) -> Option<Kind> {
         match self {
             Kind::Publisher => Some(Kind::Subscription),

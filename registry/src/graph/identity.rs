@@ -31,7 +31,7 @@ pub struct TypeHash {
 }
 
 impl TypeHash {
-    /// What an endpoint has whose type support or middleware knows no hashes.
+    /// The value for an endpoint whose type support or middleware provides no hash.
     pub const NONE: Self = Self { version: 0, value: [0; 32] };
 
     /// Whether there is a hash.

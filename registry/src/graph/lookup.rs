@@ -1,5 +1,6 @@
-//! Searching the directory, and reading single slots and contexts. Each node or endpoint has a slot. The directory has
-//! one word for each slot, with its state, kind, topic hash and incarnation.
+//! [`Graph`], the read-only queries of the registry: finding a topic's endpoints, and reading single slots, contexts
+//! and generation counters. Each node or endpoint has a slot. The directory has one word for each slot, with its state,
+//! kind, topic hash and incarnation.
 //!
 //! Each result is read under the slot's directory word, which acts as a seqlock. So a result never mixes the data of
 //! two entities that used the same slot.
@@ -137,7 +138,6 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Like [`for_each_matching`](Self::for_each_matching), without the index.
     #[cold]
     fn scan(self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
         for (first, block) in (0..).step_by(BLOCK).zip(self.map.directory()) {
@@ -145,8 +145,8 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Like [`for_each_matching`](Self::for_each_matching), but checks only slots whose index modulo 64 is the
-    /// number of a bit in `classes`.
+    /// Like [`for_each_matching`](Self::for_each_matching), but checks only slots in the classes (slot index modulo 64)
+    /// whose bits are set in `classes`.
     pub fn for_each_in_classes(
         self,
         classes: u64,
@@ -242,7 +242,6 @@ impl<'a> Graph<'a> {
         self.map.usage()
     }
 
-    /// The id of each live context, by its index.
     fn live_ids(self) -> Vec<Option<u64>> {
         let id = |e: ContextEntry<'_>| (e.word().state() == Some(ContextState::Live)).then(|| e.id());
         (0..self.map.header().contexts_high()).map(|i| self.map.context(i).and_then(id)).collect()
@@ -276,8 +275,9 @@ impl<'a> Graph<'a> {
         one.has_type_name_of(&other)
     }
 
-    /// Whether `peer` is the proxy of a remote endpoint that has the type name of `own`, but no type hash. Its bridge
-    /// replaces it by one with the hash of the local endpoints. `None` if a slot is not visible. It does not allocate.
+    /// Whether `peer` is the proxy of a remote endpoint that has the type name of `own`, but no type hash. The bridge
+    /// will replace such a proxy with one that has the hash of the local endpoints. `None` if a slot is not visible. It
+    /// does not allocate.
     pub fn awaits_type_hash(self, peer: SlotId, own: SlotId) -> Option<bool> {
         let peer = self.words_of(peer)?;
         let lacks_hash = peer.flags() & FLAG_REMOTE != 0 && !peer.type_hash().is_known();
@@ -293,7 +293,8 @@ impl<'a> Graph<'a> {
         self.map.record(index).map_or(0, |record| record.since())
     }
 
-    /// The `closed_at` stamp of a CLOSED slot. A slot that has no stamp yet counts as the newest.
+    /// The graph generation at which a CLOSED slot was closed (its `closed_at` stamp). A slot that has no stamp yet
+    /// counts as the newest.
     pub(crate) fn closing_order(self, slot: u32) -> u64 {
         match self.map.closed_at(slot).map_or(0, |stamp| stamp.load(Ordering::Relaxed)) {
             0 => u64::MAX,
@@ -354,7 +355,7 @@ impl<'a> Graph<'a> {
     }
 
     /// How many local nodes that are not hidden have ended without a shutdown and not with status 0, or were reported
-    /// as failed. A node may count twice. The count changes before the graph does.
+    /// as failed. A node may count twice. The count increases before the node leaves the graph.
     pub fn deaths(self) -> u64 {
         self.map.header().deaths().load(Ordering::Relaxed)
     }

@@ -17,7 +17,7 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
 use shoal_shm::sync::Ordering;
 
-/// A node or endpoint of this context. Its requests and endings do nothing for a slot of another context.
+/// A node or endpoint of this context. Its methods change nothing for a slot of another context.
 #[derive(Clone, Copy)]
 pub struct OwnSlot<'a> {
     registry: &'a Registry,
@@ -36,14 +36,14 @@ impl<'a> OwnSlot<'a> {
     }
 
     /// The slot's directory word and hot cell, if this endpoint still holds the slot. `None` in a forked child.
-    fn held(self) -> Option<(Word, &'a HotCell)> {
-        if self.registry.is_forked() || !self.is_held() {
+    fn owned_cells(self) -> Option<(Word, &'a HotCell)> {
+        if self.registry.is_forked() || !self.is_still_owned() {
             return None;
         }
         Some((self.registry.map.word(self.slot.index)?, self.hot()?))
     }
 
-    fn is_held(self) -> bool {
+    fn is_still_owned(self) -> bool {
         self.registry.graph().slot_state(self.slot).is_some() && self.registry.owns(self.slot.index)
     }
 
@@ -52,7 +52,7 @@ impl<'a> OwnSlot<'a> {
     pub fn want(self, interest: Interest) {
         // ORDERING(registry.interest): pairs with `announce`: either the change sees the wake-up request, or we see the
         // generation.
-        self.with_own(|hot| set_request(hot.flags(), interest.0 << INTEREST));
+        self.if_owned(|hot| set_request(hot.flags(), interest.0 << INTEREST));
     }
 
     /// From now on, peers that send to this endpoint ring the given doorbell. The caller must then park at that
@@ -66,29 +66,29 @@ impl<'a> OwnSlot<'a> {
 
     #[cold]
     fn listen_slow(self, doorbell: DoorbellId) {
-        self.with_own(|hot| hot.add_doorbell(doorbell));
+        self.if_owned(|hot| hot.add_doorbell(doorbell));
     }
 
-    /// Ends what [`listen`](Self::listen) began.
+    /// Undoes [`listen`](Self::listen).
     pub fn stop_listening(self, doorbell: DoorbellId) {
-        self.with_own(|hot| hot.remove_doorbell(doorbell));
+        self.if_owned(|hot| hot.remove_doorbell(doorbell));
     }
 
-    /// Reports to observers what an endpoint of this context does with long arrays. Without a change this only reads
-    /// one word.
+    /// Reports to observers what an endpoint of this context does with long arrays. No change costs one load.
     #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
     pub fn set_array_use(self, used: ArrayUse) {
         if self.hot().is_some_and(|hot| hot.qos().array_use() != used) {
             let with_use = |word: u64| Some(word & !(3 << ARRAYS) | (used as u64) << ARRAYS);
-            self.with_own(|hot| _ = hot.flags().fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_use));
+            self.if_owned(|hot| _ = hot.flags().fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_use));
         }
     }
 
-    fn with_own(self, change: impl FnOnce(&HotCell)) {
+    fn if_owned(self, change: impl FnOnce(&HotCell)) {
         if self.registry.is_forked() {
             return;
         }
-        if let Some(hot) = self.hot().filter(|_| self.registry.owns(self.slot.index)) {
+        let Some(hot) = self.hot() else { return };
+        if self.registry.owns(self.slot.index) {
             change(hot);
         }
     }
@@ -96,23 +96,23 @@ impl<'a> OwnSlot<'a> {
     /// Makes the topic's data writers keep this many unread samples for a data reader of this context. `samples` may
     /// exceed the depth in the reader's QoS profile, which the graph continues to show.
     pub fn set_kept_depth(self, samples: u32) {
-        let Some((word, hot)) = self.held() else { return };
+        let Some((word, hot)) = self.owned_cells() else { return };
         hot.set_depth(samples);
         Announcer::of(self.registry.graph()).increment_topic_generation(Kind::Subscription, word.topic(), None);
     }
 
-    /// Makes the topic's publishers keep the samples that a subscription of this context has not acknowledged, beyond
-    /// its depth, or ends that.
+    /// Sets whether this subscription has a content filter. If it has, publishers keep the samples that it has not
+    /// acknowledged, even beyond its depth.
     pub fn set_has_filter(self, has_filter: bool) {
-        if let Some(shown) = self.hot().map(HotCell::qos).filter(|shown| shown.has_filter() != has_filter) {
+        if let Some(current) = self.hot().map(HotCell::qos).filter(|current| current.has_filter() != has_filter) {
             self.set_flag(FILTER, has_filter);
-            self.set_kept_depth(shown.depth());
+            // The depth is unchanged, but this increments the generation, so that publishers see the flag.
+            self.set_kept_depth(current.depth());
         }
     }
 
-    /// Sets or clears a bit in the QoS word of a slot of this context.
     fn set_flag(self, bit: u64, is_set: bool) {
-        self.with_own(|hot| {
+        self.if_owned(|hot| {
             if is_set {
                 hot.flags().fetch_or(bit, Ordering::Relaxed);
             } else {
@@ -121,10 +121,10 @@ impl<'a> OwnSlot<'a> {
         });
     }
 
-    /// Like [`set_kept_depth`](Self::set_kept_depth), and the data writers keep at most that many, also for a
-    /// subscription with KEEP_ALL. With `waited_for`, they wait a while before they exceed the bound.
+    /// Like [`set_kept_depth`](Self::set_kept_depth), but `samples` is also an upper limit, even for a subscription
+    /// with KEEP_ALL. With `waited_for`, data writers wait a while for the subscription before they exceed the limit.
     pub fn set_bound(self, samples: u32, waited_for: bool) {
-        if let Some((_, hot)) = self.held() {
+        if let Some((_, hot)) = self.owned_cells() {
             if waited_for {
                 hot.flags().fetch_or(BOUNDED | WAITS, Ordering::Relaxed);
             } else {
@@ -153,33 +153,34 @@ impl<'a> OwnSlot<'a> {
     }
 
     fn announce_flag(self, bit: u64) {
-        let Some((word, hot)) = self.held() else { return };
+        let Some((word, hot)) = self.owned_cells() else { return };
         hot.flags().fetch_or(bit, Ordering::Relaxed);
         Announcer::of(self.registry.graph()).increment_topic_generation(Kind::Publisher, word.topic(), None);
     }
 
-    /// Asks the readers of a publisher of this context to copy its samples instead of holding them, or ends that
+    /// Asks the readers of a publisher of this context to copy its samples instead of borrowing them, or withdraws that
     /// request.
     pub fn ask_for_copies(self, asked: bool) {
         self.set_flag(COPY, asked);
     }
 
-    /// Shows evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
-    /// first samples for a follower. Call this before the samples are offered.
+    /// Records for evictors whether a publisher of this context keeps samples for other computers, and whether it keeps
+    /// its first samples for a follower. Call this before the samples are offered.
     pub fn set_kept_flags(self, has_backlog: bool, has_first_samples: bool) {
-        let shown = self.hot().map(HotCell::qos);
-        if shown.is_some_and(|it| it.has_backlog() == has_backlog && it.has_first_samples() == has_first_samples) {
+        let current = self.hot().map(HotCell::qos);
+        if current.is_some_and(|it| it.has_backlog() == has_backlog && it.has_first_samples() == has_first_samples) {
             return;
         }
         self.set_flag(BACKLOG, has_backlog);
         self.set_flag(FIRST_SAMPLES, has_first_samples);
     }
 
-    /// Shows evictors that a publisher of this context keeps only so many samples for late joiners. An evictor that
-    /// reads an earlier limit keeps a sample longer, or takes one that late joiners then count as lost.
+    /// Records for evictors that this publisher keeps at most `samples` samples for late joiners. No ordering is
+    /// needed: with an outdated limit, an evictor only keeps a sample longer, or evicts one that late joiners then
+    /// count as lost.
     pub fn limit_history(self, samples: u32) {
         if let Some(word) = self.registry.map.history(self.slot.index) {
-            self.with_own(|_| word.store(samples.into(), Ordering::Relaxed));
+            self.if_owned(|_| word.store(samples.into(), Ordering::Relaxed));
             self.set_flag(LIMITED, true);
         }
     }
@@ -196,7 +197,7 @@ impl<'a> OwnSlot<'a> {
     }
 
     fn end(self, how: fn(&HotCell)) {
-        if let Some((_, hot)) = self.held() {
+        if let Some((_, hot)) = self.owned_cells() {
             how(hot);
         }
     }
@@ -204,20 +205,21 @@ impl<'a> OwnSlot<'a> {
     /// Ends `day` of a publisher of this context after its sample `last`. Days count from 1. The caller then notifies
     /// the readers, as after a commit. Only one thread at a time may do this for a publisher.
     pub fn end_day(self, day: u64, last: u64) {
-        if let (Some(words), Some((_, hot))) = (self.registry.map.day_words(self.slot.index), self.held()) {
+        if let (Some(words), Some((_, hot))) = (self.registry.map.day_words(self.slot.index), self.owned_cells()) {
             // Set the bit before the count changes: readers read the count only if they find the bit.
             hot.flags().fetch_or(DAYS, Ordering::Relaxed);
             ending::end_day(words, day, last);
         }
     }
 
-    /// The words in which a reader of this context finds the data writers that were dropped.
+    /// This reader's record of *dropped* data writers: ended ones that were freed before it had read all their samples.
     pub fn dropped(self) -> Option<Dropped<'a>> {
         self.registry.map.dropped(self.slot.index)
     }
 
-    /// How many samples a reader of this context has lost with dropped data writers since the last call. `unread`
-    /// returns that number for a data writer that the reader may know.
+    /// How many samples a reader of this context has lost with dropped data writers since the last call. Each
+    /// [`Notice`] names a data writer that the reader may have partly read, and `unread` returns how many of its
+    /// samples are lost.
     pub fn take_dropped(self, mut unread: impl FnMut(Notice) -> u64) -> u64 {
         // ORDERING(registry.ended): the reader has loaded the state of the slot that is gone; pairs with `report`.
         let is_gone = |notice: Notice| {

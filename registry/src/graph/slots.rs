@@ -1,4 +1,8 @@
-//! What a context does with its own slots: claim, publish, close, withdraw. `layout::word` describes the states.
+//! What a context does with its own slots: claim, publish, close, withdraw. A slot goes through the states FREE,
+//! CLAIMED (being filled), JOINING (visible to peers), LIVE (in the graph), CLOSED (only for a data writer with unread
+//! samples), DYING (peers are being notified), and FREE again.
+//!
+//! Closing and withdrawing have two halves, `begin_*` and `finish_*`, so that slots can share one search for peers.
 
 use crate::error::ClaimError;
 use crate::graph::entity::{Kind, Registration, SlotId};
@@ -17,8 +21,9 @@ use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 
-/// For this many ms, the slot of a node that has died is reused only if no other slot is free.
-const KEEP_DEATH_MS: u64 = 600_000;
+/// For this many ms, the slot of a node that has died is reused only if no other slot is free. So `shoal` can still
+/// report that node.
+const KEEP_DEAD_NODE_MS: u64 = 600_000;
 
 /// The slots of this context.
 #[derive(Clone, Copy)]
@@ -122,8 +127,8 @@ impl<'a> Slots<'a> {
         }
     }
 
-    /// Announces that a slot is CLOSED, and then stores its `closed_at` stamp. If the owner dies before the stamp, the
-    /// reaper finds none and announces the slot again.
+    /// Announces that a slot is CLOSED, and then stores the graph generation as its `closed_at` stamp. If the owner
+    /// dies before the stamp, the reaper finds none and announces the slot again.
     fn finish_closing(self, search: &Search<'_>, index: u32, word: Word) {
         Announcer::of(self.graph).announce_slot(search, index, word);
         crash_point!("registry.close.announced");
@@ -165,8 +170,8 @@ impl<'a> Slots<'a> {
             let n = self.graph.map.slots();
             let start = self.registry.hint.load(Ordering::Relaxed).min(n);
             let free = || self.free_in(start..n).chain(self.free_in(0..start));
-            let unneeded = free().filter(|(index, _)| !self.has_recent_death(*index));
-            let taken = unneeded.chain(free()).find_map(|(index, seen)| self.try_take(index, seen, kind));
+            let preferred = free().filter(|(index, _)| !self.has_recent_death(*index));
+            let taken = preferred.chain(free()).find_map(|(index, seen)| self.try_take(index, seen, kind));
             if let Some((index, incarnation)) = taken {
                 self.registry.hint.store(index as usize + 1, Ordering::Relaxed);
                 return Ok((index, incarnation));
@@ -181,7 +186,6 @@ impl<'a> Slots<'a> {
         Err(ClaimError::Full { what: "slots (nodes and endpoints)", limit: MAX_SLOTS })
     }
 
-    /// The free slots with an index in `range`, each with its directory word.
     fn free_in(self, range: std::ops::Range<usize>) -> impl Iterator<Item = (u32, Word)> + 'a {
         let words = self.graph.map.cells(range).map(|(index, cell)| (index as u32, Word(cell.load(Ordering::Relaxed))));
         words.filter(|(_, word)| word.state() == Some(SlotState::Free))
@@ -192,7 +196,7 @@ impl<'a> Slots<'a> {
     fn has_recent_death(self, index: u32) -> bool {
         let Some(gone) = self.graph.map.record(index).and_then(|record| record.gone()) else { return false };
         let has_failed = gone.kind == Some(Kind::Node) && gone.died && !gone.has_succeeded;
-        has_failed && Deadline::now().nanos() / 1_000_000 < gone.at_ms + KEEP_DEATH_MS
+        has_failed && Deadline::now().nanos() / 1_000_000 < gone.at_ms + KEEP_DEAD_NODE_MS
     }
 
     fn try_take(self, index: u32, seen: Word, kind: Kind) -> Option<(u32, u32)> {
@@ -223,7 +227,8 @@ impl<'a> Slots<'a> {
         }
     }
 
-    /// Withdraws those of this context's `closed` data writers that exceed the budget. Returns whether there were any.
+    /// Withdraws those of this context's `closed` data writers that exceed the domain's budget for ended data writers.
+    /// Returns whether there were any.
     pub fn drop_excess(self, closed: &[SlotId]) -> bool {
         // A few data writers are not worth a search of the directory.
         if closed.len() <= MIN_CONTEXTS {

@@ -96,7 +96,6 @@ impl Map {
         parse(index, &self.copy(index)?)
     }
 
-    /// Counts the context entries and slots that are in use.
     pub(crate) fn usage(&self) -> Usage {
         let is_free = |w: Word| w.state() == Some(SlotState::Free);
         let is_taken = |i: &usize| self.context(*i).is_some_and(|e| e.word().state() != Some(ContextState::Free));

@@ -1,17 +1,18 @@
 //! A context's private index of the directory, so that a search for a topic's endpoints does not read every slot.
 //!
 //! Topics are hashed into buckets. Each bucket has one generation for its data writers, and one for its data readers.
-//! For each generation, the index has a list of slots and the value at which it made the list.
+//! For each generation counter, the index has a list of the slots that it covers, and the counter's value when the list
+//! was made.
 //!
 //! # Why no search misses an endpoint
-//! 1. In every release, an endpoint first makes its slot visible, and then increments its generation. It has joined
-//!    only after that: it reads nothing of its peers before, and it sends nothing. So a search may miss an endpoint
-//!    that has not got that far. If its process was killed before, that still holds when a reaper announces it.
+//! 1. In every release, an endpoint first makes its slot visible, and then increments its generation. Until then it
+//!    neither reads its peers nor sends, so it does no harm if a search misses it. That includes an endpoint whose
+//!    process was killed between the two steps, even after a reaper has announced it.
 //! 2. A rebuild first loads all generations, and then reads the directory. So a list has each slot whose increment is
 //!    part of the recorded value, unless that endpoint has left. A later increment makes the list stale.
 //! 3. A search loads the generation, and rebuilds a stale index. So it finds each endpoint whose increment it can see.
-//! 4. The context records an increment of its own without a rebuild, but only if the list was valid just before that
-//!    increment. Otherwise the increment of another context would be lost.
+//! 4. When this context increments a generation itself, it updates the list without a rebuild, but only if the list was
+//!    valid just before that increment. Otherwise the increment of another context would be lost.
 //!
 //! A list may also have slots that are free by now, or that belong to another topic. The search reads each slot's word
 //! again, and skips those.
@@ -77,8 +78,8 @@ trait Strength {
     // generation counts.
     const GENERATION: Ordering = Ordering::Acquire;
 
-    // ORDERING(registry.index): Acquire; pairs with the store that ends a slot. Other threads do not read the word of a
-    // slot that is in no list, but must see what its owner did before it left.
+    // ORDERING(registry.index): Acquire; pairs with the store that ends a slot. A search in another thread skips a slot
+    // that is in no list without loading its word, but must still see what the slot's owner did before it left.
     const WORD: Ordering = Ordering::Acquire;
 
     fn rebuild(lists: &mut Lists, directory: &impl Directory) {
@@ -87,7 +88,6 @@ trait Strength {
         lists.link_slots(directory, Self::WORD);
     }
 
-    /// Whether a list was valid just before an increment.
     fn was_valid(recorded: u64, before: u64) -> bool {
         recorded == before
     }
@@ -112,7 +112,6 @@ impl Lists {
         Lists { generations: vec![0; lists], next }
     }
 
-    /// Rebuilds all lists if this one is stale.
     fn refresh<S: Strength>(&mut self, directory: &impl Directory, list: usize) {
         if directory.generations()[list].load(Ordering::Relaxed) != self.generations[list] {
             S::rebuild(self, directory);
@@ -159,7 +158,7 @@ impl Lists {
         if let Some(slot) = new_slot {
             let node = self.generations.len() + slot as usize;
             self.next.extend(self.next.len() as u32..=node as u32);
-            // The slot may be in the list of its previous owner. Or a rebuild has found it before the increment.
+            // The slot may already be linked: for its previous owner, or by a rebuild just before the increment.
             self.unlink(node);
             self.next.swap(list, node);
         }

@@ -1,13 +1,14 @@
 //! Bitmaps in the registry's header, with one bit for each context.
+//!
+//! The memory orders serve the bitmap of leavers. A leaving context sets its bit before it frees its slots. So a writer
+//! that finds the slots gone also finds the bit, and still checks that context's hazards.
 
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 
-/// The word that contains a context's bit, and that bit.
 pub(crate) fn bit_of(words: &[AtomicU64], ctx: usize) -> Option<(&AtomicU64, u64)> {
     words.get(ctx / 64).map(|word| (word, 1 << (ctx % 64)))
 }
 
-/// Sets a context's bit.
 pub(crate) fn set(words: &[AtomicU64], ctx: usize) {
     if let Some((word, bit)) = bit_of(words, ctx) {
         // ORDERING(registry.leavers): the bit is set before the Release stores that free the context's slots; pairs
@@ -26,7 +27,6 @@ pub(crate) fn set_once(words: &[AtomicU64], ctx: usize) {
     }
 }
 
-/// Clears a context's bit.
 pub(crate) fn clear(words: &[AtomicU64], ctx: usize) {
     if let Some((word, bit)) = bit_of(words, ctx) {
         word.fetch_and(!bit, Ordering::Relaxed);
@@ -51,9 +51,9 @@ pub(crate) fn is_marked(words: &[AtomicU64], ctx: usize) -> bool {
     bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit != 0)
 }
 
-/// The contexts whose bit is set in any of the `bitmaps`, with the fence that a caller needs after it has found that
-/// the registry slots of their endpoints are freed. Reads only the words of the contexts below the index `high()`,
-/// which it calls after the fence.
+/// The contexts whose bit is set in any of the `bitmaps`. Starts with an Acquire fence: if the caller has seen a
+/// context's slots freed, it sees that context's bit. Then calls `high`, and reads only the words for contexts below
+/// that index.
 #[inline]
 pub(crate) fn marked_below<const N: usize>(
     bitmaps: [&[AtomicU64]; N],

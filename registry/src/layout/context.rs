@@ -17,7 +17,10 @@
 //!       118        the newest invitation to read ahead (any publisher may write it)
 //! ```
 //! Only the process that has locked the context's life byte (see `liveness`) changes the entry: the context itself, or
-//! its reaper.
+//! its reaper. The words that are marked above as written by others are the exceptions.
+//!
+//! Older releases do not reset the words that they do not know. So most newer words come with a copy of `ctx_id`, and
+//! are valid only if it matches the entry's.
 
 use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};
@@ -28,6 +31,9 @@ use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
 use shoal_shm::turn::{ReportCell, TurnCell};
 
 const WORDS: usize = CONTEXT_LEN / 8;
+const STATE: usize = 0;
+const ID: usize = 1;
+const PROCESS: usize = 2;
 const TURN_AT: usize = 3;
 const CAPABILITIES: usize = 5;
 const REPORT_AT: usize = 6;
@@ -70,7 +76,6 @@ impl CtxWord {
         CtxWord(state as u64 | u64::from(incarnation) << 8)
     }
 
-    /// The state of the entry. `None` if the word holds an invalid state.
     pub(crate) fn state(self) -> Option<ContextState> {
         use ContextState::*;
         [Free, Claimed, Live, Left, Dead].get((self.0 & 0xff) as usize).copied()
@@ -112,7 +117,7 @@ impl<'a> ContextEntry<'a> {
     pub(crate) fn word(&self) -> CtxWord {
         // ORDERING(registry.context): Acquire; pairs with `set`, so id, capabilities and enclave are those of this
         // state.
-        CtxWord(self.0[0].load(Ordering::Acquire))
+        CtxWord(self.0[STATE].load(Ordering::Acquire))
     }
 
     pub(crate) fn set(&self, state: ContextState, incarnation: u16) {
@@ -120,16 +125,16 @@ impl<'a> ContextEntry<'a> {
     }
 
     fn set_with<S: Strength>(&self, state: ContextState, incarnation: u16) {
-        self.0[0].store(CtxWord::new(state, incarnation).0, S::STATE);
+        self.0[STATE].store(CtxWord::new(state, incarnation).0, S::STATE);
     }
 
     pub(crate) fn id(&self) -> u64 {
-        self.0[1].load(Ordering::Relaxed)
+        self.0[ID].load(Ordering::Relaxed)
     }
 
     /// The process id and user id of the context, as the context's own namespaces number them.
     pub(crate) fn process(&self) -> (u32, u32) {
-        let word = self.0[2].load(Ordering::Relaxed);
+        let word = self.0[PROCESS].load(Ordering::Relaxed);
         (word as u32, (word >> 32) as u32)
     }
 
@@ -139,7 +144,6 @@ impl<'a> ContextEntry<'a> {
         (word >> 32 == u64::from(id as u32)).then_some(word as u32)
     }
 
-    /// Sets [`pid_namespace`](Self::pid_namespace), after [`fill`](Self::fill).
     pub(crate) fn set_pid_namespace(&self, inode: u32) {
         self.0[PID_NAMESPACE].store(self.id() << 32 | u64::from(inode), Ordering::Relaxed);
     }
@@ -165,20 +169,19 @@ impl<'a> ContextEntry<'a> {
     }
 
     /// The bytes in the files of a dead context of which only closed data writers are left. `None` for any other
-    /// context, and while a reaper is at work. The answer only chooses which contexts a reaper locks and checks.
+    /// context, and while a reaper is at work. The result is only a hint, by which a reaper chooses the contexts that
+    /// it locks and checks.
     pub(crate) fn reaped_bytes(&self) -> Option<u64> {
         let word = self.0[REAPED].load(Ordering::Relaxed);
         let is_valid = self.word().state() == Some(ContextState::Dead) && word >> 32 == u64::from(self.id() as u32);
         (is_valid && word != 0).then_some(u64::from(word as u32) << 10)
     }
 
-    /// Sets [`reaped_bytes`](Self::reaped_bytes).
     pub(crate) fn set_reaped_bytes(&self, bytes: Option<u64>) {
         let word = bytes.map_or(0, |bytes| self.id() << 32 | (bytes >> 10).min(u32::MAX.into()));
         self.0[REAPED].store(word, Ordering::Relaxed);
     }
 
-    /// Records that the context's process exits with status 0.
     pub(crate) fn set_succeeded(&self) {
         self.0[SUCCEEDED].store(self.id(), Ordering::Relaxed);
     }
@@ -189,7 +192,7 @@ impl<'a> ContextEntry<'a> {
         self.0[SUCCEEDED].load(Ordering::Relaxed) == self.id()
     }
 
-    /// Fills everything but the state. The caller has set CLAIMED.
+    /// Fills everything but the state. The caller has set CLAIMED. Returns false if the enclave name does not fit.
     pub(crate) fn fill(&self, id: u64, pid: u32, uid: u32, enclave: &str) -> bool {
         self.fill_with::<Full>(id, pid, uid, enclave)
     }
@@ -200,8 +203,8 @@ impl<'a> ContextEntry<'a> {
             return false;
         }
         S::claimed();
-        self.0[1].store(id, Ordering::Relaxed);
-        self.0[2].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
+        self.0[ID].store(id, Ordering::Relaxed);
+        self.0[PROCESS].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
         self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
         self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
         self.0[DISTRIBUTION].store(own_distribution_word(), Ordering::Relaxed);
@@ -252,7 +255,6 @@ impl<'a> ContextEntry<'a> {
         self.enclave_if(|state| state == ContextState::Live)
     }
 
-    /// Like [`enclave`](Self::enclave), for a context in any state but CLAIMED.
     pub(crate) fn enclave_of_any(&self) -> Option<String> {
         self.enclave_if(|state| state != ContextState::Claimed)
     }

@@ -33,9 +33,9 @@ pub(crate) const DETAIL_WORDS: usize = 80;
 /// The word that says when a data writer closed. This word and those after it may change while the slot belongs to the
 /// same entity.
 pub(crate) const CLOSED_AT: usize = 79;
-/// The causes of a reader's losses. The word is cleared with the [`DAYS`], which only publishers have.
+/// The causes of a reader's losses. The word overlaps [`DAYS`], which only publishers use, and is cleared with them.
 pub(crate) const LOSS_CAUSES: usize = 80;
-/// When a subscription has skipped samples. These words are cleared with the [`DAYS`], too.
+/// When a subscription has skipped samples. These words overlap [`DAYS`] too.
 pub(crate) const SKIPS: std::ops::Range<usize> = 81..83;
 /// A subscription's request to read ahead.
 pub(crate) const READ_AHEAD_REQUEST: usize = 83;
@@ -45,7 +45,8 @@ pub(crate) const KEY_TABLE: usize = 96;
 pub(crate) const LAST_SENT: usize = 97;
 /// How many samples a publisher keeps for late joiners, if it has limited them.
 pub(crate) const HISTORY: usize = 98;
-/// A publisher's transfers, in a cache line of their own. They are cleared with a reader's dropped data writers.
+/// A publisher's transfers, in a cache line of their own. They overlap a reader's words for dropped data writers, and
+/// are cleared with those.
 pub(crate) const TRANSFERS: std::ops::Range<usize> = 104..104 + shoal_shm::read_ahead::WORDS;
 /// The words that say where a publisher's days ended.
 pub(crate) const DAYS: std::ops::Range<usize> = 80..80 + shoal_shm::ending::WORDS;
@@ -113,6 +114,7 @@ impl DetailWords {
 
     pub(crate) fn qos(&self) -> Option<Qos> {
         let words: &[u64; QOS_WORDS] = self.0[QOS..FLAGS].try_into().ok()?;
+        // In the flags of a proxy, the bit of `FLAG_LENIENT` has another meaning.
         let is_lenient = self.flags() & (FLAG_LENIENT | FLAG_REMOTE) == FLAG_LENIENT;
         Some(Qos { is_lenient, ..from_words(words)? })
     }

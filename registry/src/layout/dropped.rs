@@ -1,10 +1,11 @@
 //! How a reader learns of ended data writers that were dropped: their slots were freed although the reader had not read
 //! them.
 //!
-//! The process that drops a data writer knows how many samples it has sent, and only the reader knows how many of them
-//! it has read. The reader has read nothing of a data writer that it has never found, so those samples are added to a
-//! total. For any other data writer the reader gets a *notice*, and subtracts what it has read. Without room for a
-//! notice the data writer stays, unless it has to go: then all its samples go into the total, which is too high.
+//! The process that drops a data writer knows how many samples it has sent, but only the reader knows how many of them
+//! it has read. If the reader never found the data writer, it has read none, so the dropping process adds them all to a
+//! total. Otherwise it leaves a *notice* with the data writer's head, from which the reader subtracts what it has read.
+//! If all notice words are in use, the data writer normally stays. If it must be dropped anyway, all its samples go
+//! into the total, which then overcounts.
 //!
 //! ```text
 //! words of a reader's detail slot
@@ -27,7 +28,7 @@ const FOUND_AT: usize = 1;
 const TOTAL: usize = 2;
 const NOTICES: usize = 3;
 
-/// A dropped data writer that the reader may know.
+/// A dropped data writer that the reader may have partly read, with its head.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Notice(u64);
 
@@ -56,7 +57,7 @@ impl Notice {
 pub struct Dropped<'a>(pub(crate) &'a [AtomicU64]);
 
 impl Dropped<'_> {
-    /// Called by a reader that takes nothing of the data writers that had closed by this graph generation.
+    /// Called by a reader that ignores all data writers that had closed by this graph generation.
     pub fn ignore_closed_by(self, generation: u64) {
         self.0[JOINED].store(generation, Ordering::Relaxed);
     }
@@ -73,10 +74,10 @@ impl Dropped<'_> {
 
     /// Whether the reader can tell exactly what it loses with a data writer that was created at this time.
     pub(crate) fn can_count(self, created_at: u64) -> bool {
-        !self.may_know(created_at) || self.0[NOTICES..].iter().any(|word| word.load(Ordering::Relaxed) == 0)
+        !self.may_have_found(created_at) || self.0[NOTICES..].iter().any(|word| word.load(Ordering::Relaxed) == 0)
     }
 
-    fn may_know(self, created_at: u64) -> bool {
+    fn may_have_found(self, created_at: u64) -> bool {
         created_at <= self.0[FOUND_AT].load(Ordering::Relaxed)
     }
 
@@ -85,7 +86,7 @@ impl Dropped<'_> {
         // ORDERING(registry.ended): these stores come before the slot's next state, which the reader loads first.
         let notice = Notice::new(writer, head).0;
         let store = |word: &AtomicU64| word.compare_exchange(0, notice, Ordering::Relaxed, Ordering::Relaxed).is_ok();
-        if !(self.may_know(created_at) && self.0[NOTICES..].iter().any(store)) {
+        if !(self.may_have_found(created_at) && self.0[NOTICES..].iter().any(store)) {
             self.0[TOTAL].fetch_add(head, Ordering::Relaxed);
         }
     }

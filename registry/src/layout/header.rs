@@ -15,12 +15,17 @@
 //!       192..256  bitmap of the context entries that are not free
 //!       256..320  bitmap of the contexts that may read samples of publishers to which they no longer subscribe
 //! ```
-//! The third bitmap shortens the search for a free entry and for dead contexts. The process that has locked an entry's
-//! life byte sets the entry's bit before it claims the entry, and clears the bit after it has freed the entry.
+//! The bitmap of entries that are not free shortens the search for a free entry and for dead contexts. The process that
+//! has locked an entry's life byte sets the entry's bit before it claims the entry, and clears the bit after it has
+//! freed the entry.
 
 use super::sizes::{HEADER_LEN, LAYOUT_VERSION, MAGIC, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
+const MAGIC_WORD: usize = 0;
+const VERSION_WORD: usize = 1;
+const LENGTH_WORD: usize = 2;
+const SIZES_WORD: usize = 3;
 const SLOTS: usize = 16;
 const CONTEXTS: usize = 17;
 const WATCH: usize = 64;
@@ -68,20 +73,19 @@ impl<'a> Header<'a> {
     }
 
     fn seal_with<S: Strength>(&self) {
-        self.0[1].store(LAYOUT_VERSION, Ordering::Relaxed);
-        self.0[2].store(REGISTRY_LEN as u64, Ordering::Relaxed);
-        self.0[3].store(SIZES, Ordering::Relaxed);
-        self.0[0].store(MAGIC, S::SEALED);
+        self.0[VERSION_WORD].store(LAYOUT_VERSION, Ordering::Relaxed);
+        self.0[LENGTH_WORD].store(REGISTRY_LEN as u64, Ordering::Relaxed);
+        self.0[SIZES_WORD].store(SIZES, Ordering::Relaxed);
+        self.0[MAGIC_WORD].store(MAGIC, S::SEALED);
     }
 
-    /// Whether this build can use the file.
     pub(crate) fn identity(&self) -> Identity {
         // ORDERING(registry.seal): Acquire; pairs with `seal`.
-        if self.0[0].load(Ordering::Acquire) != MAGIC {
+        if self.0[MAGIC_WORD].load(Ordering::Acquire) != MAGIC {
             return Identity::Unfinished;
         }
-        let version = self.0[1].load(Ordering::Relaxed);
-        let sizes = (self.0[2].load(Ordering::Relaxed), self.0[3].load(Ordering::Relaxed));
+        let version = self.0[VERSION_WORD].load(Ordering::Relaxed);
+        let sizes = (self.0[LENGTH_WORD].load(Ordering::Relaxed), self.0[SIZES_WORD].load(Ordering::Relaxed));
         match version {
             LAYOUT_VERSION if sizes == (REGISTRY_LEN as u64, SIZES) => Identity::Ours,
             LAYOUT_VERSION => Identity::Damaged,
@@ -89,7 +93,6 @@ impl<'a> Header<'a> {
         }
     }
 
-    /// A counter that increases with every change of the graph.
     pub(crate) fn graph_generation(&self) -> &'a AtomicU64 {
         &self.0[8]
     }
@@ -126,12 +129,10 @@ impl<'a> Header<'a> {
         &self.0[24]
     }
 
-    /// How many contexts have gone from the domain.
     pub(crate) fn departures(&self) -> &'a AtomicU64 {
         &self.0[32]
     }
 
-    /// How often a context has reported that shared memory is short.
     pub(crate) fn shortages(&self) -> &'a AtomicU64 {
         &self.0[33]
     }
@@ -168,7 +169,6 @@ impl<'a> Header<'a> {
         &self.0[HOLDERS..HOLDERS + MAX_CONTEXTS / 64]
     }
 
-    /// The bitmap of the context entries that are not free.
     pub(crate) fn taken(&self) -> &'a [AtomicU64] {
         &self.0[TAKEN..TAKEN + MAX_CONTEXTS / 64]
     }

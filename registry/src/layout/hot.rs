@@ -33,8 +33,13 @@ use shoal_shm::sync::{AtomicU64, Ordering};
 const DIED: u64 = 1 << 63;
 
 const WORDS: usize = HOT_LEN / 8;
+const MATCH_KEY: usize = 4;
+const QOS: usize = 5;
+/// `{endpoint:32 | mask of doorbells:16 | context index:16}`.
+const OWNER: usize = 6;
+const CTX_ID: usize = 7;
 
-/// The position of the mask of doorbells in word 6.
+/// The position of the mask of doorbells in [`OWNER`].
 const DOORBELLS_AT: u32 = 16;
 
 /// An endpoint's hot cell: the cache line of shared words that its peers access for every sample. Another entity may
@@ -44,7 +49,6 @@ const DOORBELLS_AT: u32 = 16;
 pub struct HotCell([AtomicU64; WORDS]);
 
 impl HotCell {
-    /// The cell in the first eight of `words`.
     #[inline]
     pub(crate) fn of(words: &[AtomicU64]) -> Option<&HotCell> {
         let array: &[AtomicU64; WORDS] = words.get(..WORDS)?.try_into().ok()?;
@@ -91,8 +95,8 @@ impl HotCell {
         &self.0[2]
     }
 
-    /// Stores [`take_counts`](Self::take_counts). A subscription that polls in vain must not take the cache line from its
-    /// publishers, so an unchanged value is not stored.
+    /// Stores [`take_counts`](Self::take_counts). An unchanged value is not stored, so that an empty poll does not take
+    /// the cache line away from the publishers.
     #[inline]
     pub fn store_take_counts(&self, now: TakeCounts) {
         if self.take_counts().load(Ordering::Relaxed) != now.word() {
@@ -130,19 +134,19 @@ impl HotCell {
 impl HotCell {
     /// The hash of topic and type that [`match_key`](crate::match_key) made.
     pub fn match_key(&self) -> u64 {
-        self.0[4].load(Ordering::Relaxed)
+        self.0[MATCH_KEY].load(Ordering::Relaxed)
     }
 
     /// The part of the QoS profile that every peer needs. A data reader's depth may be more than its QoS profile says:
     /// see [`OwnSlot::set_kept_depth`](crate::OwnSlot::set_kept_depth).
     #[inline]
     pub fn qos(&self) -> HotQos {
-        HotQos(self.0[5].load(Ordering::Relaxed))
+        HotQos(self.0[QOS].load(Ordering::Relaxed))
     }
 
     /// The QoS word, in which the owner sets flags for its peers. Only the owner writes it.
     pub(crate) fn flags(&self) -> &AtomicU64 {
-        &self.0[5]
+        &self.0[QOS]
     }
 
     /// Changes the depth that peers see. Only the owner does this.
@@ -150,7 +154,7 @@ impl HotCell {
         let mut qos = self.qos();
         // Another thread of the owner may set a flag meanwhile.
         while let Err(now) =
-            self.0[5].compare_exchange_weak(qos.0, qos.with_depth(depth).0, Ordering::Relaxed, Ordering::Relaxed)
+            self.0[QOS].compare_exchange_weak(qos.0, qos.with_depth(depth).0, Ordering::Relaxed, Ordering::Relaxed)
         {
             qos = HotQos(now);
         }
@@ -159,7 +163,7 @@ impl HotCell {
     /// The index of the owning context, and the endpoint's number in it.
     #[inline]
     pub fn owner(&self) -> (u16, u32) {
-        let w = self.0[6].load(Ordering::Relaxed);
+        let w = self.0[OWNER].load(Ordering::Relaxed);
         (w as u16, (w >> 32) as u32)
     }
 
@@ -167,22 +171,22 @@ impl HotCell {
     /// them after marking the endpoint and then executing a `fence(SeqCst)`.
     #[inline]
     pub fn doorbells(&self) -> u16 {
-        (self.0[6].load(Ordering::Relaxed) >> DOORBELLS_AT) as u16
+        (self.0[OWNER].load(Ordering::Relaxed) >> DOORBELLS_AT) as u16
     }
 
     /// Adds a doorbell to those that peers ring for this endpoint. Only the owner calls this.
     pub(crate) fn add_doorbell(&self, doorbell: DoorbellId) {
-        self.0[6].fetch_or(u64::from(doorbell.name()) << DOORBELLS_AT, Ordering::Relaxed);
+        self.0[OWNER].fetch_or(u64::from(doorbell.name()) << DOORBELLS_AT, Ordering::Relaxed);
     }
 
     /// Removes a doorbell from those that peers ring for this endpoint. Only the owner calls this.
     pub(crate) fn remove_doorbell(&self, doorbell: DoorbellId) {
-        self.0[6].fetch_and(!(u64::from(doorbell.name()) << DOORBELLS_AT), Ordering::Relaxed);
+        self.0[OWNER].fetch_and(!(u64::from(doorbell.name()) << DOORBELLS_AT), Ordering::Relaxed);
     }
 
     /// The random id of the owning context.
     pub fn ctx_id(&self) -> u64 {
-        self.0[7].load(Ordering::Relaxed)
+        self.0[CTX_ID].load(Ordering::Relaxed)
     }
 
     /// Prepares the cell for the context that has just claimed the slot: no samples, no ring, the given identity.
@@ -215,12 +219,12 @@ impl HotCell {
 impl HotCell {
     /// The last sequence number of a publisher that has finished its stream. `None` while the stream continues.
     pub fn last_of_finished(&self) -> Option<u64> {
-        ending::last(&self.0[5], FINISHED, self.head())
+        ending::last(&self.0[QOS], FINISHED, self.head())
     }
 
     /// Finishes the stream. Only the owner does this, after its last commit.
     pub(crate) fn finish(&self) {
-        ending::finish(&self.0[5], FINISHED);
+        ending::finish(&self.0[QOS], FINISHED);
     }
 
     /// Like [`last_of_finished`](Self::last_of_finished), for a publisher whose process was found dead.

@@ -1,4 +1,5 @@
-//! Where the words of a slot are in the registry file. An endpoint computes that once, and not for each sample.
+//! Precomputed offsets of a slot's words in the registry file. An endpoint computes them once, so that its sends and
+//! takes need neither index arithmetic nor bounds checks.
 
 use super::detail::LAST_SENT;
 use super::hot::HotCell;
@@ -16,7 +17,7 @@ use std::ptr::NonNull;
 pub struct KnownCell(NonZeroU32);
 
 impl KnownCell {
-    /// `index` is that of a slot for which [`KnownSlot::new`] may be called.
+    /// The slot `index` must meet the condition of [`KnownSlot::new`].
     #[inline]
     pub fn new(index: u32) -> KnownCell {
         KnownCell(offset(&HOT, index))
@@ -35,8 +36,8 @@ pub struct KnownSlot {
 }
 
 impl KnownSlot {
-    /// The caller has claimed the slot, or has found it in the directory. Any other slot may be beyond the end of the
-    /// file, and using it would make the registry count as damaged.
+    /// The caller must have claimed the slot, or found it in the directory. Any other slot may be beyond the end of the
+    /// file, where an access faults and marks the registry as damaged.
     pub fn new(id: SlotId) -> KnownSlot {
         let cell = KnownCell::new(id.index);
         KnownSlot { id, cell, word: offset(&DIRECTORY, id.index), detail: offset(&DETAILS, id.index) }
@@ -91,7 +92,7 @@ impl<'a> SlotWords<'a> {
     #[inline(always)]
     fn entry(self, table: &Table, offset: NonZeroU32) -> &'a [AtomicU64] {
         // SAFETY: each caller above passes what `offset` has computed for the same table, so the entry is aligned and
-        // mapped. All processes access it atomically. If the file is too short, the handler of faults adds the page.
+        // mapped. All processes access it atomically. If the file is too short, the SIGBUS handler maps zeros.
         unsafe { std::slice::from_raw_parts(self.start.add(offset.get() as usize).cast().as_ptr(), table.entry / 8) }
     }
 }

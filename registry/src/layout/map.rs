@@ -37,8 +37,8 @@ pub(crate) struct Map {
     start: NonNull<u8>,
     /// How many slots and context entries were found to be reserved and within the file. Entries are never given back,
     /// so later lookups need no other check. No protocol depends on these atomics.
-    known_slots: AtomicUsize,
-    known_contexts: AtomicUsize,
+    verified_slots: AtomicUsize,
+    verified_contexts: AtomicUsize,
 }
 
 // SAFETY: `start` points into `memory`, which is Send, and is used only for atomic accesses.
@@ -56,23 +56,23 @@ impl Map {
     /// Makes a new registry: reserves header, buckets, counters and the first slots.
     pub(crate) fn create(segment: Segment) -> Result<Map, CreateError> {
         segment.reserve_pages(0, file_len(0))?;
-        let map = Map::over(RegistryMemory::Joined(segment), file_len(0)).expect("the header was just reserved");
+        let map = Map::with_memory(RegistryMemory::Joined(segment), file_len(0)).expect("the header was just reserved");
         map.grow_slots(SLOT_BATCH)?;
         Ok(map)
     }
 
     /// Wraps the mapping of an existing registry. `None` if the file is too short to be a registry.
     pub(crate) fn open(segment: Segment) -> Option<Map> {
-        Map::over(RegistryMemory::Joined(segment), file_len(SLOT_BATCH))
+        Map::with_memory(RegistryMemory::Joined(segment), file_len(SLOT_BATCH))
     }
 
     /// Wraps an observer's read-only mapping. `None` in the same case as [`open`](Map::open).
     pub(crate) fn read_only(view: View) -> Option<Map> {
-        Map::over(RegistryMemory::Observed(view), file_len(SLOT_BATCH))
+        Map::with_memory(RegistryMemory::Observed(view), file_len(SLOT_BATCH))
     }
 
     /// `None` if the file has fewer than `min_len` bytes, or lacks a part of what comes before the first slot.
-    fn over(memory: RegistryMemory, min_len: usize) -> Option<Map> {
+    fn with_memory(memory: RegistryMemory, min_len: usize) -> Option<Map> {
         let len = min_len.max(file_len(0));
         let (start, mapped) = match &memory {
             RegistryMemory::Joined(segment) => (segment.bytes_mut_ptr(0, len)?.cast_const(), segment.len()),
@@ -80,7 +80,7 @@ impl Map {
         };
         assert!(mapped >= REGISTRY_LEN, "every process maps the longest possible registry");
         let start = NonNull::new(start.cast_mut())?;
-        Some(Map { memory, start, known_slots: AtomicUsize::new(0), known_contexts: AtomicUsize::new(0) })
+        Some(Map { memory, start, verified_slots: AtomicUsize::new(0), verified_contexts: AtomicUsize::new(0) })
     }
 
     /// The registry file. `None` for an observer.
@@ -91,7 +91,8 @@ impl Map {
         }
     }
 
-    /// Changes the alert word, and wakes all contexts. `owner` is the context that has lost a segment, if any.
+    /// Makes all contexts check for removed files: changes the header's alert word, and wakes them. `owner` is the id
+    /// of the context whose segment was removed, if any.
     pub(crate) fn alert(&self, owner: Option<u64>) {
         let word = self.header().alert();
         match owner {
@@ -138,9 +139,9 @@ impl Map {
     /// # Safety
     /// `at` is a multiple of 8, and the words were found to be within the file before.
     #[inline(always)]
-    unsafe fn known_words(&self, at: usize, n: usize) -> &[AtomicU64] {
+    unsafe fn words_unchecked(&self, at: usize, n: usize) -> &[AtomicU64] {
         // SAFETY: the words are in the mapping, which is aligned and lives as long as `self`. All processes access them
-        // atomically. If the file was truncated since, the handler of faults replaces the missing pages.
+        // atomically. If the file was truncated since, the SIGBUS handler replaces the missing pages.
         unsafe { std::slice::from_raw_parts(self.start.add(at).cast().as_ptr(), n) }
     }
 
@@ -161,18 +162,17 @@ impl Map {
         }
     }
 
-    /// The header, which is the first page of the file.
     #[inline]
     pub(crate) fn header(&self) -> Header<'_> {
-        // SAFETY: `over` has checked everything before the first slot.
-        Header::of(unsafe { self.known_words(0, HEADER_LEN / 8) }).expect("the words have the length of a header")
+        // SAFETY: `with_memory` has checked everything before the first slot.
+        Header::of(unsafe { self.words_unchecked(0, HEADER_LEN / 8) }).expect("the words have the length of a header")
     }
 
     /// The generation counters of all buckets, by their [index](generation_index).
     #[inline]
     pub(crate) fn generations(&self) -> &[AtomicU64] {
-        // SAFETY: `over` has checked everything before the first slot.
-        unsafe { self.known_words(BUCKETS_AT, GENERATIONS) }
+        // SAFETY: `with_memory` has checked everything before the first slot.
+        unsafe { self.words_unchecked(BUCKETS_AT, GENERATIONS) }
     }
 
     /// Counts changes of publishers and clients in the topic's bucket.
@@ -194,21 +194,20 @@ impl Map {
     /// The entry of a context. `None` when its pages are not reserved yet.
     #[inline]
     pub(crate) fn context(&self, index: usize) -> Option<ContextEntry<'_>> {
-        if index >= self.known_contexts.load(Ordering::Relaxed) && !self.find_context(index) {
+        if index >= self.verified_contexts.load(Ordering::Relaxed) && !self.verify_context(index) {
             return None;
         }
-        // SAFETY: `find_context` has found this entry or a later one within the file.
-        ContextEntry::of(unsafe { self.known_words(CONTEXTS.offset(index), CONTEXTS.entry / 8) })
+        // SAFETY: `verify_context` has found this entry or a later one within the file.
+        ContextEntry::of(unsafe { self.words_unchecked(CONTEXTS.offset(index), CONTEXTS.entry / 8) })
     }
 
-    /// Whether the entry of a context is reserved and within the file.
     #[cold]
-    fn find_context(&self, index: usize) -> bool {
-        let is_there = index < self.header().contexts_high() && !self.entry(&CONTEXTS, index).is_empty();
-        if is_there {
-            self.known_contexts.fetch_max(index + 1, Ordering::Relaxed);
+    fn verify_context(&self, index: usize) -> bool {
+        let is_in_file = index < self.header().contexts_high() && !self.entry(&CONTEXTS, index).is_empty();
+        if is_in_file {
+            self.verified_contexts.fetch_max(index + 1, Ordering::Relaxed);
         }
-        is_there
+        is_in_file
     }
 
     /// The entry of a context whose pages the caller knows to be reserved, even if the header was damaged since.
@@ -219,9 +218,9 @@ impl Map {
 
     /// How many slots are reserved: as many as the header says, or fewer if the file is too short for them.
     pub(crate) fn slots(&self) -> usize {
-        let is_there = |slots: &usize| *slots == 0 || !self.entry(&DETAILS, slots - 1).is_empty();
+        let is_in_file = |slots: &usize| *slots == 0 || !self.entry(&DETAILS, slots - 1).is_empty();
         let mut counts = (0..=self.header().slots_reserved()).rev().step_by(SLOT_BATCH);
-        counts.find(is_there).unwrap_or(0)
+        counts.find(is_in_file).unwrap_or(0)
     }
 
     /// The directory words of all reserved slots, block by block.
@@ -235,7 +234,6 @@ impl Map {
         indices.map_while(|index| Some((index, self.cell(index as u32)?)))
     }
 
-    /// The directory word of one slot.
     #[inline]
     pub(crate) fn cell(&self, index: u32) -> Option<&AtomicU64> {
         self.slot_entry(&DIRECTORY, index)?.first()
@@ -248,7 +246,6 @@ impl Map {
         self.cell(index).map(seqlock::load)
     }
 
-    /// The hot cell of one slot.
     #[inline(always)]
     pub(crate) fn hot(&self, index: u32) -> Option<&HotCell> {
         HotCell::of(self.slot_entry(&HOT, index)?)
@@ -256,11 +253,10 @@ impl Map {
 
     #[inline(always)]
     pub(crate) fn slot_words(&self) -> SlotWords<'_> {
-        // SAFETY: `over` has checked the length of the mapping, which lives as long as `self`.
+        // SAFETY: `with_memory` has checked the length of the mapping, which lives as long as `self`.
         unsafe { SlotWords::new(self.start) }
     }
 
-    /// The words of a detail slot.
     #[inline]
     pub(crate) fn detail(&self, index: u32) -> Option<&[AtomicU64]> {
         self.slot_entry(&DETAILS, index)
@@ -282,27 +278,22 @@ impl Map {
         self.detail(index)?.get(HISTORY)
     }
 
-    /// The words in which a reader finds the data writers that were dropped.
     pub(crate) fn dropped(&self, index: u32) -> Option<Dropped<'_>> {
         self.detail(index)?.get(DROPPED).map(Dropped)
     }
 
-    /// When a subscription has skipped samples.
     pub(crate) fn skips(&self, index: u32) -> Option<&[AtomicU64; 2]> {
         self.detail(index)?.get(SKIPS)?.try_into().ok()
     }
 
-    /// The causes of a reader's losses.
     pub(crate) fn loss_causes(&self, index: u32) -> Option<&AtomicU64> {
         self.detail(index)?.get(LOSS_CAUSES)
     }
 
-    /// The descriptor of a publisher's key table.
     pub(crate) fn key_table(&self, index: u32) -> Option<&AtomicU64> {
         self.detail(index)?.get(KEY_TABLE)
     }
 
-    /// The words in which a publisher records where its days ended.
     pub(crate) fn day_words(&self, index: u32) -> Option<&[AtomicU64; ending::WORDS]> {
         self.detail(index)?.get(DAYS)?.try_into().ok()
     }
@@ -317,19 +308,18 @@ impl Map {
     #[inline(always)]
     fn slot_entry(&self, table: &Table, index: u32) -> Option<&[AtomicU64]> {
         let index = index as usize;
-        if index >= self.known_slots.load(Ordering::Relaxed) && !self.find_slot(index) {
+        if index >= self.verified_slots.load(Ordering::Relaxed) && !self.verify_slot(index) {
             return None;
         }
-        // SAFETY: `find_slot` has found the details of this slot or of a later one within the file. They come after all
-        // other entries of their slot, and after those of all earlier slots.
-        Some(unsafe { self.known_words(table.offset(index), table.entry / 8) })
+        // SAFETY: `verify_slot` has found the details of this slot or of a later one within the file. In the file, a
+        // slot's details come after its other entries and after all earlier slots, so those are within the file too.
+        Some(unsafe { self.words_unchecked(table.offset(index), table.entry / 8) })
     }
 
-    /// Whether a slot is reserved and within the file.
     #[cold]
-    fn find_slot(&self, index: usize) -> bool {
+    fn verify_slot(&self, index: usize) -> bool {
         let slots = self.slots();
-        self.known_slots.fetch_max(slots, Ordering::Relaxed);
+        self.verified_slots.fetch_max(slots, Ordering::Relaxed);
         index < slots
     }
 
@@ -338,7 +328,6 @@ impl Map {
         self.context(usize::from(index)).map_or_else(Capabilities::default, |entry| entry.capabilities(id))
     }
 
-    /// The counters of the domain.
     pub(crate) fn counters(&self) -> &[AtomicU64] {
         self.words(COUNTERS_AT, COUNTERS)
     }

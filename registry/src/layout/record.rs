@@ -1,24 +1,8 @@
-//! The record of a slot: statistics of a node or endpoint for the `shoal` tool, and the losses that a bridge's proxy
-//! publisher passes on to its readers. The record is part of the detail slot, which also has the tenant's names and
-//! QoS.
+//! The record of a slot: words 88 to 95 of its detail, with the statistics of a node or endpoint for the `shoal` tool.
 //!
-//! ```text
-//! words of the detail slot
-//!        88   when the slot was filled, in ns of CLOCK_MONOTONIC
-//!        89   how the tenant left the graph: ms of CLOCK_MONOTONIC:48 | spare:6 | succeeded:1 | died:1 | kind:8;
-//!             0 until then
-//!        90   of a data reader or client: when the newest sample that it took was sent, in ns of CLOCK_MONOTONIC
-//!             of a bridge's proxy publisher: the subscriptions that joined earlier do not count word 94
-//!        91   of a subscription: how many samples its content filter rejected
-//!             of a bridge's proxy publisher: how many messages were lost before they reached it
-//!        92   of a publisher, client or service: how many of its samples were dropped because shared memory was short
-//!        93   of a data reader or client: how old the newest sample that it took was at the take, in ns
-//!             of a proxy publisher: how many of the losses in words 91 and 94 are older than its history
-//!        94   of a data reader or client: the sum and count of such ages (`AgeSum`)
-//!             of a proxy publisher: as word 91, for messages that only subscriptions with a history get
-//!        95   of a subscription, service or client: how many samples it lost although its QoS would have kept them
-//! ```
-//! Word 89 stays after the slot was freed, until another tenant fills the slot.
+//! A bridge's proxy publisher takes nothing, so it reuses four of the words to pass losses on to its readers. It counts
+//! two kinds: messages lost on the way, which concern every subscription, and lost history, which concerns only
+//! subscriptions that get the publisher's history. All times are of CLOCK_MONOTONIC.
 
 use crate::diagnostics::reader_stats::AgeSum;
 use crate::graph::entity::Kind;
@@ -28,24 +12,35 @@ const WORDS: usize = 8;
 /// Where the record is among the words of the detail slot.
 const RECORD: std::ops::Range<usize> = 88..88 + WORDS;
 
+/// When the slot was filled, in ns.
 const SINCE: usize = 0;
+/// How the tenant left the graph: `{ms:48 | unused:6 | succeeded:1 | died:1 | kind:8}`, or 0 until then. The word stays
+/// after the slot was freed, until another tenant fills the slot.
 const GONE: usize = 1;
+/// Of a data reader or client: when the newest sample that it took was sent, in ns.
 const NEWEST: usize = 2;
+/// Of a subscription: how many samples its content filter rejected.
 const REJECTED: usize = 3;
-const LOST_ON_THE_WAY: usize = REJECTED;
+/// Of a publisher, client or service: how many of its samples were dropped because shared memory was short.
 const DROPPED: usize = 4;
+/// Of a data reader or client: how old the newest sample that it took was at the take, in ns.
 const LAST_AGE: usize = 5;
+/// Of a data reader or client: the sum and count of such ages, as an [`AgeSum`].
 const AGES: usize = 6;
+/// Of a subscription, service or client: how many samples it lost although its QoS would have kept them.
 const LOST: usize = 7;
+
+// The words of a proxy publisher. Their accessors explain them.
+const LOST_ON_THE_WAY: usize = REJECTED;
 const HISTORY_COUNTED_AT: usize = NEWEST;
 const LOST_BEFORE_HISTORY: usize = LAST_AGE;
 const LOST_HISTORY: usize = AGES;
 
 /// The bit of [`GONE`] which says that the process ended without a shutdown.
 const DIED: u64 = 1 << 8;
-/// The bit of [`GONE`] which says that this process has exited with status 0.
+/// The bit of [`GONE`] which says that the process has exited with status 0.
 const SUCCEEDED: u64 = 1 << 9;
-const MS_AT: u32 = 16;
+const TIME_SHIFT: u32 = 16;
 
 /// How an entity left the graph.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -149,11 +144,11 @@ impl Record<'_> {
     /// Records that the slot is about to become free. If the caller dies right after this call, its reaper repeats the
     /// call.
     pub(crate) fn end(self, kind: Option<Kind>, now_ns: u64) {
-        let known = match self.load(GONE) {
+        let earlier = match self.load(GONE) {
             0 => ms(now_ns),
-            known => known & !0xff,
+            earlier => earlier & !0xff,
         };
-        self.store(GONE, known | kind.map_or(0, |kind| kind as u64));
+        self.store(GONE, earlier | kind.map_or(0, |kind| kind as u64));
     }
 }
 
@@ -168,7 +163,7 @@ impl Record<'_> {
     pub(crate) fn gone(self) -> Option<Gone> {
         let word = self.load(GONE);
         (word != 0).then(|| Gone {
-            at_ms: word >> MS_AT,
+            at_ms: word >> TIME_SHIFT,
             died: word & DIED != 0,
             has_succeeded: word & SUCCEEDED != 0,
             kind: Kind::from_bits(word & 0xff),
@@ -209,7 +204,7 @@ impl Record<'_> {
         self.load(HISTORY_COUNTED_AT)
     }
 
-    /// How many of a proxy's losses of both kinds a late joiner does not count.
+    /// How many of a proxy's losses of both kinds are older than its history. A late joiner does not count those.
     pub fn lost_before_history(self) -> u64 {
         self.load(LOST_BEFORE_HISTORY)
     }
@@ -225,8 +220,9 @@ impl Record<'_> {
     }
 }
 
+/// A time in its position in [`GONE`].
 fn ms(ns: u64) -> u64 {
-    (ns / 1_000_000) << MS_AT
+    (ns / 1_000_000) << TIME_SHIFT
 }
 
 #[cfg(all(test, not(loom)))]

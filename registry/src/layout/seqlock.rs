@@ -37,7 +37,6 @@ pub(crate) trait Strength {
         cell.compare_exchange(from.0, to.0, Ordering::AcqRel, Ordering::Relaxed).is_ok()
     }
 
-    /// The next incarnation.
     #[inline]
     fn next(incarnation: u32) -> u32 {
         incarnation.wrapping_add(1)

@@ -1,7 +1,8 @@
 //! Sizes and offsets of everything in the registry file.
 //!
-//! A block holds a part of each table: the directory, the context entries, the hot cells and the details.
-//! [`Table::offset`] turns an index into an offset in the file.
+//! After the header, the buckets and the counters, the file grows in blocks. A block holds a part of each table: the
+//! directory, the context entries, the hot cells and the details. [`Table::offset`] turns an index into an offset in
+//! the file.
 
 /// Name of the registry file in a domain directory.
 pub(crate) const FILE: &str = "registry";

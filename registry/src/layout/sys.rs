@@ -25,7 +25,6 @@ pub(crate) fn random_u64() -> io::Result<u64> {
     }
 }
 
-/// The effective user of this process.
 pub(crate) fn effective_uid() -> u32 {
     // SAFETY: geteuid takes no argument, touches no memory of ours and cannot fail.
     unsafe { libc::geteuid() }

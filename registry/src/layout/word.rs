@@ -55,7 +55,6 @@ impl Word {
         Word(state as u64 | (kind as u64) << 4 | u64::from(incarnation) << 8 | hash)
     }
 
-    /// The state of the slot. `None` if the word holds an invalid state.
     #[inline]
     pub(crate) fn state(self) -> Option<SlotState> {
         match self.0 & 0xf {

@@ -22,7 +22,7 @@ impl Interest {
 
     pub(crate) const ALL: u64 = 15;
     /// The interests that are affected when a matched peer disappears.
-    pub(crate) const PEER_LEFT: Interest = Interest(1 | 8);
+    pub(crate) const PEER_LEFT: Interest = Interest(Self::MATCHED.0 | Self::ENDINGS.0);
 
     /// Whether the two sets have an interest in common.
     pub fn meets(self, other: Interest) -> bool {
@@ -55,8 +55,8 @@ pub enum ArrayUse {
     /// The subscription's messages have no such arrays, or the publisher has never lent one (handed one out to be
     /// filled directly in shared memory).
     None = 0,
-    /// The subscription has not asked for zero-copy, or the publisher has lent arrays but was given only copies to
-    /// publish.
+    /// The subscription has not asked for zero-copy, or the publisher has lent arrays, but the program has published
+    /// only copies of them.
     Copied = 1,
     /// The endpoint asks for zero-copy, but its last message had to be copied.
     FellBack = 2,
@@ -79,8 +79,7 @@ pub const FLAG_PASSIVE: u64 = 8;
 /// The bit of the packed word that corresponds to [`FLAG_REMOTE`].
 pub(crate) const REMOTE: u64 = 1 << 24;
 
-/// A publisher sets this bit while it has no room for more samples that are held by readers. Readers then copy samples
-/// instead of holding them.
+/// A publisher sets this bit while it has no memory for readers to borrow more of its samples. Readers then copy them.
 pub(crate) const COPY: u64 = 1 << 25;
 
 /// A publisher sets this bit while it keeps samples for subscriptions on other computers. Only evictors read it.
@@ -92,8 +91,8 @@ pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
 /// A publisher sets this bit before its first sample if it has a [key table](crate::Graph::key_table).
 pub(crate) const KEYED: u64 = 1 << 28;
 
-/// A subscription sets this bit while it has a content filter, and acknowledges the samples that it has filtered.
-/// Publishers then keep the others beyond its depth.
+/// A subscription sets this bit while it has a content filter. It acknowledges the samples that its filter has seen,
+/// and publishers keep all later samples, even beyond its depth.
 pub(crate) const FILTER: u64 = 1 << 29;
 
 /// A publisher sets this bit once it has [limited its history](crate::OwnSlot::limit_history).
@@ -102,7 +101,7 @@ pub(crate) const LIMITED: u64 = 1 << 30;
 /// The bit of the packed word that stands for [`Qos::is_lenient`].
 const LENIENT: u64 = 1 << 31;
 
-/// The same among the flags of the detail slot. It has this meaning only without [`FLAG_REMOTE`].
+/// [`Qos::is_lenient`] among the flags of the detail slot. It has this meaning only without [`FLAG_REMOTE`].
 pub(crate) const FLAG_LENIENT: u64 = 16;
 
 /// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
@@ -132,7 +131,6 @@ impl HotQos {
         )
     }
 
-    /// Returns this word with the depth replaced.
     pub(crate) fn with_depth(self, depth: u32) -> HotQos {
         HotQos(self.0 & u64::from(u32::MAX) | u64::from(depth) << 32)
     }
@@ -212,7 +210,6 @@ impl HotQos {
         self.0 & (BOUNDED | WAITS) == BOUNDED | WAITS
     }
 
-    /// Whether the publisher has ended at least one day.
     pub(crate) fn had_days(self) -> bool {
         self.0 & DAYS != 0
     }

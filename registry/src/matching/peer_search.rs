@@ -3,6 +3,9 @@
 //!
 //! A context that leaves or is cleaned up after its death may own thousands of endpoints of one topic. A search for
 //! each of them would take quadratic time.
+//!
+//! The same search also counts the [`successors`](Search::successors) of a closed data writer, whose newer samples may
+//! make its own unnecessary.
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{count_words, Found, Graph};
@@ -37,9 +40,10 @@ struct SortKey {
     closed_at: u64,
 }
 
-/// Which deadlines and leases the data writers of a group have. They matter only to a reader that requests one.
+/// Whether the data writers of a group must have the same deadline, lifespan and lease. The caller passes `Same` for a
+/// reader that requests a deadline or a lease, because only such a reader's matches depend on them.
 #[derive(Clone, Copy, Hash)]
-pub(crate) enum Times {
+pub(crate) enum Timing {
     Same,
     Any,
 }
@@ -49,7 +53,7 @@ pub(crate) enum Times {
 struct Snapshot {
     /// The slots of live contexts.
     slots: Vec<(Key, u32)>,
-    /// The CLOSED slots, each once for each kind of [`Times`].
+    /// The CLOSED slots, each listed twice: once for each [`Timing`].
     closed: Vec<(Key, SortKey)>,
     /// The classes of the publishers that followers had not subscribed to before the lists were made.
     newcomers: u64,
@@ -66,7 +70,6 @@ pub(crate) fn load_sent(word: &AtomicU64) -> u64 {
 }
 
 impl<'a> Search<'a> {
-    /// A search for the peers of one slot.
     pub(crate) fn directory(graph: Graph<'a>) -> Self {
         Self { graph, snapshot: None }
     }
@@ -94,8 +97,8 @@ impl<'a> Search<'a> {
             let Some(hot) = self.graph.map.hot(slot) else { continue };
             if word.state() == Some(SlotState::Closed) {
                 let slot = SlotId { index: slot, incarnation: word.incarnation() };
-                for times in [Times::Same, Times::Any] {
-                    snapshot.closed.push((key(word.topic(), kind), self.sort_key(slot, kind, hot, times)));
+                for timing in [Timing::Same, Timing::Any] {
+                    snapshot.closed.push((key(word.topic(), kind), self.sort_key(slot, kind, hot, timing)));
                 }
             } else if self.graph.is_live_entry(hot.owner().0, hot.ctx_id()) {
                 snapshot.slots.push((key(word.topic(), kind), slot));
@@ -106,7 +109,7 @@ impl<'a> Search<'a> {
         snapshot
     }
 
-    /// Like [`for_each_matching`](Graph::for_each_matching). This search may leave out slots that are CLOSED or whose
+    /// Like [`for_each_matching`](Graph::for_each_matching). This search may skip slots that are CLOSED or whose
     /// context is not live.
     pub(crate) fn for_each_peer(&self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
         match &self.snapshot {
@@ -131,17 +134,18 @@ impl<'a> Search<'a> {
     }
 
     /// How many closed data writers of the same topic and [group](SortKey::group) have newer samples than this one.
-    pub(crate) fn successors(&self, slot: u32, word: Word, hot: &HotCell, times: Times) -> usize {
+    pub(crate) fn successors(&self, slot: u32, word: Word, hot: &HotCell, timing: Timing) -> usize {
         let Some(kind) = word.kind().filter(|_| word.state() == Some(SlotState::Closed)) else { return 0 };
         let topic = word.topic();
-        let mine = self.sort_key(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot, times);
+        let mine = self.sort_key(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot, timing);
+        // The upper bound of this group in the sort order.
         let last = SortKey { last_sent: u64::MAX, closed_at: u64::MAX, ..mine };
         match &self.snapshot {
             None => {
                 let mut later = 0;
                 self.graph.for_each_matching(kind, topic, hot.match_key(), &mut |f| {
                     if f.state == SlotState::Closed {
-                        let other = self.sort_key(f.slot, kind, f.hot, times);
+                        let other = self.sort_key(f.slot, kind, f.hot, timing);
                         later += usize::from(mine < other && other <= last);
                     }
                 });
@@ -154,20 +158,21 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn sort_key(&self, slot: SlotId, kind: Kind, hot: &HotCell, times: Times) -> SortKey {
+    fn sort_key(&self, slot: SlotId, kind: Kind, hot: &HotCell, timing: Timing) -> SortKey {
         let closed_at = self.graph.closing_order(slot.index);
         let mut group = DefaultHasher::new();
-        (hot.match_key(), times).hash(&mut group);
+        (hot.match_key(), timing).hash(&mut group);
         if kind != Kind::Publisher {
             return SortKey { group: group.finish(), last_sent: 0, closed_at };
         }
-        // An older release leaves the time of the slot's previous owner, which is before the slot was filled again.
+        // An older release does not write this word. A time before the slot's creation is a previous owner's.
         let last_sent = self.graph.map.last_sent(slot.index).map(load_sent);
         let last_sent = last_sent.filter(|time| *time >= self.graph.creation_time(slot.index));
-        let offered = self.graph.profile(slot, hot).map(|qos| match times {
-            Times::Same => Qos { depth: 0, ..qos },
-            Times::Any => Qos { depth: 0, deadline: 0, lifespan: 0, lease: 0, ..qos },
+        let offered = self.graph.profile(slot, hot).map(|qos| match timing {
+            Timing::Same => Qos { depth: 0, ..qos },
+            Timing::Any => Qos { depth: 0, deadline: 0, lifespan: 0, lease: 0, ..qos },
         });
+        // Only publishers that agree in all of these are in one group.
         (offered, hot.qos().is_keyed(), hot.has_samples(), last_sent.is_some()).hash(&mut group);
         SortKey { group: group.finish(), last_sent: last_sent.unwrap_or(0), closed_at }
     }

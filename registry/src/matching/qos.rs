@@ -59,8 +59,9 @@ pub struct Qos {
     pub depth: u32,
     /// Whether samples may be dropped.
     pub reliability: Reliability,
-    /// A reliable reader and a best-effort writer match if both have this. A subscription has it if its program left
-    /// the reliability to the system. A publisher has it unless it is a proxy, or runs on 0.3.0 or older.
+    /// If both sides are lenient, a reliable reader matches a best-effort writer, against the DDS rule. A subscription
+    /// is lenient if its program asked for the system's default reliability. A publisher is lenient unless it is a
+    /// proxy, or runs on 0.3.0 or older.
     pub is_lenient: bool,
     /// Whether late readers get history.
     pub durability: Durability,

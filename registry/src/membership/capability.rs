@@ -3,8 +3,8 @@
 //! A context writes its capabilities into its entry before the entry becomes LIVE, and never changes them. A process
 //! that knows a context's id from its entry or from one of its slots therefore sees the capabilities, too.
 //!
-//! The oldest release leaves the word as the entry's previous owner wrote it. So the word also holds half of the
-//! context's id, and is valid only for the context with that id.
+//! The oldest release does not write the word, so it may be left from the entry's previous owner. So the word also
+//! holds half of the context's id, and is valid only for the context with that id.
 
 /// One feature that needs the cooperation of other contexts. The value is its bit, which is never reused.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]

@@ -1,6 +1,6 @@
 //! Entering and leaving a domain's directory.
 //!
-//! Every process that lives in the domain holds a shared lock on byte 0 of the file `lock`.
+//! Every member of the domain holds a shared lock on byte 0 (`PRESENCE`) of the file `lock`.
 //! 1. A process that gets this lock exclusively, on the file *that the path still names*, is alone in the domain. That
 //!    process may unlink all other files, and finally the lock file. Nobody else unlinks the lock file, so the path
 //!    names it as long as any process holds the lock.
@@ -71,14 +71,15 @@ pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
     let mut start = Instant::now();
     // The first pause is random, so that two processes do not retry in step.
     let mut pause = Duration::from_micros(200 + random_u64().unwrap_or(0) % 300);
-    let mut is_unreachable = false;
+    let mut may_split = false;
     loop {
-        let path = match try_enter(o, is_unreachable)? {
+        let path = match try_enter(o, may_split)? {
             Attempt::Entered(entered) => return Ok(*entered),
             Attempt::Retry(path) => path,
-            Attempt::Unreachable(path) if is_unreachable => return Err(JoinError::Removed { path }),
+            Attempt::Unreachable(path) if may_split => return Err(JoinError::Removed { path }),
             Attempt::Unreachable(_) => {
-                is_unreachable = true;
+                // The survivors cannot be joined, so try again and allow a second domain beside them.
+                may_split = true;
                 start = Instant::now();
                 continue;
             }
@@ -111,11 +112,12 @@ fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
     };
     crash_point!("registry.join.opened");
     let alone = lock.try_exclusive(PRESENCE).map_err(|e| fail("lock", e))?;
-    let inside = alone || lock.try_shared(PRESENCE).map_err(|e| fail("lock", e))?;
-    if !inside || !lock.still_named(&dir, LOCK) {
+    let has_lock = alone || lock.try_shared(PRESENCE).map_err(|e| fail("lock", e))?;
+    if !has_lock || !lock.still_named(&dir, LOCK) {
         return retry();
     }
     crash_point!("registry.join.inside");
+    // A beacon shows members, but the named lock file has none or the registry is missing: they are survivors.
     let has_survivors = (alone || !dir.has(FILE)) && beacon::has_members(dir.path());
     if has_survivors && !(alone && may_split) {
         if alone {
@@ -175,7 +177,8 @@ fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
     dir.verify_file(&lock, LOCK)?;
     dir.verify_file(&registry, FILE)?;
     let lock = LockFile::reopen(&lock).map_err(fail)?;
-    // No named file shows this process to newcomers, so it locks its beacon before the survivors can all have left.
+    // Newcomers can find this process only by its beacon, because the lock file has no name. So take the beacon before
+    // joining: the survivors might all leave right afterwards.
     let beacon = Beacon::open(&path, lock.inode()).map_err(fail)?;
     beacon.acquire();
     if !lock.try_shared(PRESENCE).map_err(fail)? || !lock.is_held_by_another(PRESENCE).map_err(fail)? {
@@ -190,7 +193,7 @@ fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
 
 /// Creates the registry. The caller is alone here, so it first removes the leftovers of dead processes.
 fn create_registry(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, JoinError> {
-    wipe(dir, arrival == Arrival::SecondDomain);
+    remove_domain_files(dir, arrival == Arrival::SecondDomain);
     crash_point!("registry.join.wiped");
     let map = Map::create(Segment::create_growing(dir, FILE, REGISTRY_LEN)?)?;
     crash_point!("registry.join.reserved");
@@ -227,7 +230,6 @@ fn check_header(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Op
     }
 }
 
-/// Makes a member leave its domain.
 pub(crate) fn leave(dir: &DomainDir, lock: &LockFile, beacon: &Beacon) {
     beacon.release();
     let has_others = beacon.sees_others();
@@ -249,9 +251,10 @@ fn unlock_and_clean_up(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
     if lock.try_exclusive(PRESENCE).unwrap_or(false) && lock.still_named(dir, LOCK) {
-        // Members advertise the domain too, so only a process that is alone knows that the others are survivors.
+        // `is_advertised` also finds older releases, which have no beacon. It cannot tell ordinary members from
+        // survivors, so it helps only now that this process is known to be alone on its lock file.
         let has_survivors = has_survivors || beacon::is_advertised(dir.path());
-        wipe(dir, has_survivors);
+        remove_domain_files(dir, has_survivors);
         crash_point!("registry.leave.wiped");
         // A failure is harmless: the next process that enters finds the domain empty either way.
         let _ = dir.unlink(LOCK);
@@ -278,8 +281,9 @@ pub(crate) fn clear_deserted(o: &JoinOptions, own: &DomainDir, prefix: &str) {
     }
 }
 
-/// Removes every file but the lock file. With survivors, removes only the files that two domains cannot share.
-fn wipe(dir: &DomainDir, has_survivors: bool) {
+/// Removes every file but `lock`. With survivors, removes only the files whose names two domains would both use: the
+/// registry and the further lock files.
+fn remove_domain_files(dir: &DomainDir, has_survivors: bool) {
     // If a file cannot be removed, creating the registry fails, and the message names the path.
     dir.remove_files(|name| name != LOCK && (!has_survivors || name == FILE || name.starts_with(LOCK)));
 }

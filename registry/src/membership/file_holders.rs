@@ -28,7 +28,8 @@ pub(crate) fn describe(path: &Path) -> String {
     holders.sort_by_key(|holder| !holder.stopped);
     let mut text = String::from("it is open in");
     for (number, holder) in holders.iter().take(MAX_LISTED).enumerate() {
-        let (comma, stopped) = (if number > 0 { "," } else { "" }, if holder.stopped { ", stopped" } else { "" });
+        let comma = if number > 0 { "," } else { "" };
+        let stopped = if holder.stopped { ", stopped" } else { "" };
         // Writing to a String cannot fail.
         let _ = write!(text, "{comma} process {} ({}{stopped})", holder.pid, holder.name);
     }
@@ -38,7 +39,6 @@ pub(crate) fn describe(path: &Path) -> String {
     text + "; continue the one that is stopped (kill -CONT), or kill it"
 }
 
-/// The processes that have the file open.
 fn holders_of(path: &Path) -> Vec<Holder> {
     let Ok(file) = metadata(path) else { return Vec::new() };
     let is_it = |link: &Path| metadata(link).is_ok_and(|open| (open.dev(), open.ino()) == (file.dev(), file.ino()));

@@ -50,7 +50,8 @@ impl Registry {
             return Err(JoinError::ContextsFull { path: registry.dir.path().to_owned(), limit: MAX_CONTEXTS });
         }
         // Each joining context reaps dead contexts, so that they do not accumulate in a domain where no process queries
-        // the graph. The next entry may need a new block of the registry, which never shrinks.
+        // the graph. If this context has the last entry of a block, sweep regardless of the interval: otherwise the
+        // next context might add a block, and the registry never shrinks.
         if (usize::from(registry.index) + 1) % CONTEXT_BATCH == 0 {
             registry.sweep_now();
         } else {
@@ -83,12 +84,12 @@ impl Registry {
     /// Records that this context was shut down. If its process ends before the context leaves, its entities then count
     /// as deleted, not as killed. Takes no lock.
     ///
-    /// The data writers then scan for their readers again, and leave out those of this context. They still check its
-    /// hazards, because the same bit also marks the context as a leaver. If the process dies before the announcement,
-    /// the reaper makes it.
+    /// This sets the context's leaver bit, and increments the generation of each topic that it reads. The data writers
+    /// then search for their readers again and skip those of this context, but still check its hazards. If the process
+    /// dies before the increments, its reaper makes them.
     pub fn record_shutdown(&self) {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
-        // The list of this context's slots has a lock, so this reads the directory.
+        // Scan the directory, because the list of this context's slots would need a lock.
         for index in 0..self.map.slots() as u32 {
             let Some(word) = self.graph().word(index).filter(|word| word.is_readable()) else { continue };
             if word.kind().is_some_and(|kind| kind.side() == Side::DataReader) && self.owns(index) {
@@ -119,14 +120,15 @@ impl Registry {
         }
     }
 
-    /// Leaves the same trace as a process that is killed with a node of this name: the node counts among the
+    /// Records a node as failed, as if its process had been killed: the node counts among the
     /// [`deaths`](crate::Graph::deaths), and a free slot has its name. The graph never shows the node. If this process
     /// is killed on the way, its reaper does the same.
     pub fn report_failed_node(&self, name: &str, namespace: &str) {
-        // Keep the slots that this process has just freed: `shoal why` reads in them which node had which endpoint.
+        // Claim the slot that has been free longest. `shoal why` reads from recently freed slots which node had which
+        // endpoint, so those must not be overwritten.
         let free = (0..self.map.slots() as u32)
             .filter(|&index| self.graph().word(index).is_some_and(|word| word.state() == Some(SlotState::Free)));
-        // Within one millisecond, the nodes that this process has already reported matter more.
+        // Among slots freed in the same millisecond, spare those of failed nodes that were just reported.
         let gone = |index| self.map.record(index).and_then(|record| record.gone());
         let left_at = |&index: &u32| gone(index).map(|gone| (gone.at_ms, gone.died));
         if let Some(index) = free.rev().min_by_key(left_at) {
@@ -175,7 +177,8 @@ impl Registry {
         FileCheck::of(self).check_files();
     }
 
-    /// Drops the older half of the ended processes, to make room for a new one. Returns whether that freed any.
+    /// Drops the older half of the dead contexts that stay for their unread samples, to make room for a new context.
+    /// Returns whether that freed any.
     pub fn drop_half_of_ended(&self) -> bool {
         let before = reaped(self).len();
         if before == 0 || self.is_forked() {
@@ -200,7 +203,8 @@ impl Drop for Registry {
         }
         self.sweep();
         let index = usize::from(self.index);
-        let Some(entry) = self.entry().filter(|_| self.has_entry()) else {
+        let entry = if self.has_entry() { self.entry() } else { None };
+        let Some(entry) = entry else {
             domain_files::leave(&self.dir, &self.lock, &self.beacon);
             return;
         };
@@ -210,7 +214,8 @@ impl Drop for Registry {
         files.unlink_timeline();
         let mut kept = Slots::of(self).withdraw_or_close_all();
         if kept > 0 {
-            // The newer ones of the data writers that were just closed may replace the older ones.
+            // A second pass may free more: now that they are closed, the samples of newer data writers can replace
+            // those of older ones.
             kept = Slots::of(self).withdraw_or_close_all();
         }
         crash_point!("registry.leave.slots");

@@ -1,8 +1,9 @@
-//! The common budget of everything that has ended: destroyed data writers, and processes that have left unread samples.
+//! Limits how many destroyed data writers and exited processes a domain keeps for the sake of their unread samples.
 //!
-//! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers beyond
-//! the budget are dropped: their readers count the samples as lost. Each topic keeps its newest data writers first,
-//! so a topic with many ended processes does not push out the few of another topic.
+//! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers
+//! beyond the budget are dropped: their readers count the samples as lost. The newest data writer of every topic
+//! is kept first, then the second newest of every topic, and so on. So a topic with many ended processes does not
+//! displace the few of another topic.
 
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;
@@ -47,33 +48,35 @@ impl Budget {
         }
         let beyond = |budget: Budget| budget.excess(ended.clone()).iter().map(|writer| writer.slot.index).collect();
         let twice = Self { contexts: (2 * self.contexts).min(max_kept), slots: 2 * self.slots, bytes: self.bytes };
-        let urgent: HashSet<u32> = beyond(twice);
-        let too_many: HashSet<u32> = beyond(Self { bytes: u64::MAX, ..budget });
+        let beyond_twice_the_budget: HashSet<u32> = beyond(twice);
+        let beyond_the_counts: HashSet<u32> = beyond(Self { bytes: u64::MAX, ..budget });
         let describe = |Ended { slot, context, .. }| Excess {
             slot,
             context,
-            must_go: urgent.contains(&slot.index),
-            is_for_bytes: !too_many.contains(&slot.index),
+            must_go: beyond_twice_the_budget.contains(&slot.index),
+            is_for_bytes: !beyond_the_counts.contains(&slot.index),
         };
         excess.into_iter().map(describe).collect()
     }
 
-    /// The data writers that exceed the budget.
     fn excess(self, mut ended: Vec<Ended>) -> Vec<Ended> {
+        // Give each data writer its position within its topic, 0 for the newest, and admit them by position.
         ended.sort_unstable_by_key(|writer| (writer.match_key, Reverse(writer.closed_at)));
         let of_each_topic = ended.chunk_by(|one, next| one.match_key == next.match_key);
         let mut ranked: Vec<(usize, &Ended)> = of_each_topic.flat_map(|writers| writers.iter().enumerate()).collect();
-        ranked.sort_unstable_by_key(|(newer, writer)| (*newer, Reverse(writer.closed_at)));
-        // The rank of each context's best data writer, and the bytes of its files.
+        ranked.sort_unstable_by_key(|(position, writer)| (*position, Reverse(writer.closed_at)));
+        // For each ended context that stays: the position of its first data writer, and the bytes of its files.
         let mut contexts = HashMap::new();
         let (mut staying, mut excess) = (Vec::new(), Vec::new());
-        for (newer, writer) in ranked {
-            let new_files = writer.files.filter(|_| !contexts.contains_key(&writer.context));
-            if staying.len() >= self.slots || (new_files.is_some() && contexts.len() >= self.contexts) {
+        for (position, writer) in ranked {
+            let adds_context = writer.file_bytes.is_some() && !contexts.contains_key(&writer.context);
+            if staying.len() >= self.slots || (adds_context && contexts.len() >= self.contexts) {
                 excess.push(*writer);
                 continue;
             }
-            contexts.extend(new_files.map(|files| (writer.context, (newer, files))));
+            if let Some(file_bytes) = writer.file_bytes {
+                contexts.entry(writer.context).or_insert((position, file_bytes));
+            }
             staying.push(*writer);
         }
         let too_large = self.too_large(contexts);
@@ -81,17 +84,19 @@ impl Budget {
         excess
     }
 
-    /// The contexts that exceed the bytes. The smallest stay, so that a camera does not push out the others. Among
-    /// contexts of about the same size, the rank decides.
+    /// The contexts that exceed the byte limit. The smallest stay, so that a camera does not displace the others. Among
+    /// contexts whose sizes have the same power of two, the lower position stays.
     fn too_large(self, contexts: HashMap<u16, (usize, u64)>) -> HashSet<u16> {
         let mut contexts: Vec<_> = contexts.into_iter().collect();
-        contexts.sort_unstable_by_key(|&(context, (newer, files))| (files.checked_ilog2(), newer, files, context));
+        contexts.sort_unstable_by_key(|&(context, (position, file_bytes))| {
+            (file_bytes.checked_ilog2(), position, file_bytes, context)
+        });
         let (mut too_large, mut bytes) = (HashSet::new(), 0u64);
-        for (context, (_, files)) in contexts {
-            if files > SMALL_FILES && bytes >= self.bytes {
+        for (context, (_, file_bytes)) in contexts {
+            if file_bytes > SMALL_FILES && bytes >= self.bytes {
                 too_large.insert(context);
             } else {
-                bytes = bytes.saturating_add(files);
+                bytes = bytes.saturating_add(file_bytes);
             }
         }
         too_large
@@ -102,8 +107,7 @@ impl Budget {
 pub(crate) struct Excess {
     pub(crate) slot: SlotId,
     pub(crate) context: u16,
-    /// It exceeds even twice the budget, so it is dropped although a reader could only count an upper bound of its
-    /// losses.
+    /// It exceeds even twice the budget, so it is dropped even if a reader cannot count its lost samples exactly.
     pub(crate) must_go: bool,
     /// It exceeds the budget only because the files of its context are too large.
     pub(crate) is_for_bytes: bool,
@@ -115,7 +119,7 @@ pub(crate) struct Ended {
     pub(crate) slot: SlotId,
     pub(crate) context: u16,
     /// The bytes in the files of its context, if that has ended too.
-    files: Option<u64>,
+    file_bytes: Option<u64>,
     /// The hash of its topic and type.
     match_key: u64,
     closed_at: u64,
@@ -131,7 +135,7 @@ impl Ended {
             Some(Ended {
                 slot: SlotId { index, incarnation: word.incarnation() },
                 context,
-                files: graph.map.context(context.into())?.reaped_bytes(),
+                file_bytes: graph.map.context(context.into())?.reaped_bytes(),
                 match_key: hot.match_key(),
                 closed_at: graph.closing_order(index),
             })
@@ -148,10 +152,10 @@ mod tests {
 
     /// The positions of the excess among data writers that ended in this order. Each has a context, a topic and files.
     fn excess(writers: &[(u16, u64, Option<u64>)]) -> Vec<u32> {
-        let ended = writers.iter().zip(0..).map(|(&(context, match_key, files), index)| Ended {
+        let ended = writers.iter().zip(0..).map(|(&(context, match_key, file_bytes), index)| Ended {
             slot: SlotId { index, incarnation: 0 },
             context,
-            files,
+            file_bytes,
             match_key,
             closed_at: index.into(),
         });

@@ -1,11 +1,14 @@
 //! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
+//!
+//! It must while a matched, live reader has its unread mark and has room in its history for one of the samples, or
+//! while a follower has yet to subscribe. If it is dropped anyway, this file also reports the loss to those readers.
 
 use crate::graph::end_state::has_ended;
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{Found, Graph};
 use crate::layout::{Dropped, HotCell, SlotState, Word};
 use crate::matching::hash::TopicHash;
-use crate::matching::peer_search::{Search, Times};
+use crate::matching::peer_search::{Search, Timing};
 use crate::matching::qos::qos_compatible;
 use crate::membership::capability::Capability;
 use crate::memory::followers::Followers;
@@ -63,30 +66,30 @@ impl<'a> Lingering<'a> {
         let kind = if word.kind() == Some(Kind::Publisher) { SampleKind::Messages } else { SampleKind::Calls };
         let writer =
             WriterFacts { kind, history: 0, backlog: 0, keeps_all: false, is_lossless: false, has_ended: true };
-        // A newer publisher replaces nothing if it has other keys.
+        // Count the newer closed data writers, each of which takes at least one place in a reader's history. A keyed
+        // publisher is never replaced, because newer ones might have other keys.
         let count_newer =
-            |times| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot, times) };
-        let with_same_times = LazyCell::new(|| count_newer(Times::Same));
-        let with_any_times = LazyCell::new(|| count_newer(Times::Any));
+            |timing| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot, timing) };
+        let newer_with_same_timing = LazyCell::new(|| count_newer(Timing::Same));
+        let newer_with_any_timing = LazyCell::new(|| count_newer(Timing::Any));
         self.for_each_behind(index, word, &mut |reader| {
             let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
             let endings = if facts.reads_streams && has_ended(word, hot) { MAX_KEPT_ENDINGS } else { 0 };
-            let has_times = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
-            let newer = if has_times { *with_same_times } else { *with_any_times };
+            let requests_timing = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
+            let newer = if requests_timing { *newer_with_same_timing } else { *newer_with_any_timing };
             if retention(&writer, &facts).wanted().max(endings) > newer as u64 {
                 f(reader);
             }
         });
     }
 
-    /// Whether a follower may still have to subscribe to this data writer.
     fn awaits_follower(&self, index: u32, word: Word, hot: &HotCell) -> bool {
         word.kind() == Some(Kind::Publisher) && self.has_samples_or_losses(index, hot) && self.search.is_newcomer(index)
     }
 
     /// Whether a data writer has samples, or is a bridge's proxy whose readers have to read how many it has lost.
     fn has_samples_or_losses(&self, index: u32, hot: &HotCell) -> bool {
-        let record = self.graph.map.record(index).filter(|_| hot.qos().is_remote());
+        let record = if hot.qos().is_remote() { self.graph.map.record(index) } else { None };
         hot.has_samples() || record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0)
     }
 
@@ -95,18 +98,19 @@ impl<'a> Lingering<'a> {
         let (Some(kind), Some(hot)) = (word.kind().and_then(Kind::lingers_for), self.graph.map.hot(index)) else {
             return;
         };
-        let (has_samples_or_losses, is_ended) = (self.has_samples_or_losses(index, hot), has_ended(word, hot));
+        let has_samples_or_losses = self.has_samples_or_losses(index, hot);
+        let is_ended = has_ended(word, hot);
         if !has_samples_or_losses && !is_ended {
             return;
         }
         let writer = SlotId { index, incarnation: word.incarnation() };
         self.for_each_reader(kind, word.topic(), hot, &mut |reader| {
             let is_behind = !unread::is_drained(reader.hot.pending(), reader.hot.draining(), unread::class_of(index));
-            let is_later =
+            let joined_after_close =
                 || self.dropped_for(reader).is_some_and(|words| words.ignores(self.graph.closing_order(index)));
             if is_behind
                 && (has_samples_or_losses || wants_endings(reader.hot))
-                && !is_later()
+                && !joined_after_close()
                 && self.do_match((writer, hot), reader)
             {
                 f(reader);
@@ -120,22 +124,22 @@ impl<'a> Lingering<'a> {
         self.graph.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
     }
 
-    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it
-    /// `must_go`.
+    /// Whether a closed data writer may be dropped: every reader that wants its samples must be able to count them as
+    /// lost. The count has to be exact, unless `must_go` is set.
     pub(crate) fn may_drop(&self, index: u32, must_go: bool) -> bool {
         let Some(word) = self.graph.word(index) else { return false };
-        let counts = |words: Dropped<'_>| must_go || words.can_count(self.graph.creation_time(index));
+        let counts_loss = |words: Dropped<'_>| must_go || words.can_count(self.graph.creation_time(index));
         let mut may_drop = true;
-        self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some_and(counts));
+        self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some_and(counts_loss));
         may_drop
     }
 
-    /// Reports to the readers that want a closed data writer what they lose. The caller then frees the slot. The
-    /// readers have the data writer's mark, so they check it without a wake-up.
+    /// Reports to the readers that want a closed data writer what they lose. The caller then frees the slot. No wake-up
+    /// is needed, because the readers still have the data writer's unread mark.
     pub(crate) fn report_dropped(&self, index: u32) {
         let (Some(word), Some(hot)) = (self.graph.word(index), self.graph.map.hot(index)) else { return };
         let writer = SlotId { index, incarnation: word.incarnation() };
-        // Only a client knows how many responses it expects.
+        // For a service, report 1: only each client knows how many responses it expects.
         let head = if word.kind() == Some(Kind::Service) { 1 } else { ring::newest(hot.head()) };
         self.for_each_wanting(index, word, &mut |reader| {
             if let Some(words) = self.dropped_for(reader) {
@@ -183,7 +187,6 @@ impl<'a> Lingering<'a> {
         });
     }
 
-    /// Whether the QoS profiles of a data writer and a reader are compatible.
     fn do_match(&self, (data_writer, hot): (SlotId, &HotCell), reader: &Found<'_>) -> bool {
         if reader.kind == Kind::Client {
             // A client gets the answer to its request whatever the two QoS profiles are.
@@ -200,12 +203,10 @@ impl<'a> Lingering<'a> {
 /// How many ended publishers of a topic are kept for a reader that watches for ends of streams but does not take them.
 const MAX_KEPT_ENDINGS: u64 = 64;
 
-/// Whether a reader wants to know how the streams of its publishers end.
 fn wants_endings(reader: &HotCell) -> bool {
     ReaderFacts::of(reader.qos(), 0).reads_streams
 }
 
-/// Stores when a data writer sent its newest sample.
 #[inline]
 pub(crate) fn store_sent(word: &AtomicU64, sent_at: u64) {
     // ORDERING(registry.ended): before the Release that makes the slot CLOSED; pairs with `load_sent`.

@@ -1,16 +1,16 @@
 //! A new publisher keeps its first samples until each follower, such as a recorder, has subscribed, even if the
 //! publisher ends at once.
 //!
-//! A follower has a subscription slot under a [`follower_slot`] name: one for all topics, or one for each topic that it
-//! names. These slots stay in the state `Joining`, which the graph does not show. A publisher enters the graph and then
-//! checks for these slots. The follower claims its slot and then reads the graph. So the publisher finds the follower,
-//! or the publisher is already in the graph when the follower starts.
+//! A follower registers its interest with a dummy subscription under a [`follower_slot`] name: one for all topics, or
+//! one for each topic that it wants. These slots stay in the state `Joining`, which the graph does not show. A
+//! publisher enters the graph and then checks for these slots. The follower claims its slot and then reads the graph.
+//! So the publisher finds the follower, or the publisher is already in the graph when the follower starts.
 //!
 //! A follower also holds one subscription slot named [`NEWCOMERS`], and uses its unread mask by the rules of
 //! [`shoal_shm::unread`]. A new publisher marks its class there before its first sample. The follower takes the marks,
-//! reads the publishers, subscribes, and then finishes the marks. Its new subscriptions have the classes of their
-//! unread samples by then. So a process that reads this mask first and the subscriptions second finds a mark in one of
-//! them.
+//! finds the new publishers, subscribes, and only then clears the marks. By then each new subscription has its own mark
+//! for the unread samples. So a process that reads this mask first and the subscriptions' masks second always finds a
+//! mark, and keeps the samples.
 //!
 //! If the publisher dies before its mark, it has no sample. If the follower dies, its slot no longer counts.
 

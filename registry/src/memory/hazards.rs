@@ -56,7 +56,6 @@ impl<'a> HazardScan<'a> {
         bitmap::clear(self.graph.map.header().holders(), ctx);
     }
 
-    /// Whether a context is marked as leaving.
     #[inline]
     pub(crate) fn is_leaver(self, ctx: u16) -> bool {
         bitmap::is_marked(self.graph.map.header().leavers(), usize::from(ctx))

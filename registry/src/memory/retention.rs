@@ -1,8 +1,8 @@
 //! The one rule for which samples of a data writer are kept. The data writer applies it at each send, an evictor before
 //! it frees a sample of another process, and a reaper before it frees a data writer that has ended.
 //!
-//! Each kept sample has a [`Rank`], which is the one order in which samples are dropped when memory is short. Their
-//! readers then count them as lost. No reader would get a sample without a rank.
+//! Each kept sample has a [`Rank`]. When memory is short, the lowest ranks are dropped first, and their readers count
+//! them as lost. A sample has no rank if no reader would ever get it. Start at [`retention`].
 
 use crate::matching::hot_qos::{HotQos, Interest};
 use crate::matching::qos::{History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
@@ -10,16 +10,17 @@ use crate::matching::qos::{History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
 /// How firmly a sample is kept. When memory is short, the samples of the lowest rank go first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum Rank {
-    /// Its reader has asked for whatever memory is left over.
+    /// Kept only while memory is left over, as for a KEEP_LAST reader with a huge depth.
     Expendable,
     /// An older sample of a KEEP_LAST history. No reader waits for it yet.
     History,
     /// An unread sample within the depth of its reader.
     #[default]
     Queued,
-    /// It was promised until its publisher ended. A publisher that restarts leaves such samples each time.
+    /// It was `Promised` until its publisher ended. It may be dropped now, because a publisher that keeps restarting
+    /// would pile up such samples.
     Left,
-    /// It is never dropped in a shortage.
+    /// Never dropped in a shortage, because QoS guarantees it: for example, both sides are reliable and KEEP_ALL.
     Promised,
 }
 
@@ -34,7 +35,7 @@ pub enum SampleKind {
     Messages,
     /// The messages of a topic that readers also find in a journal on disk.
     Journaled,
-    /// The items of a work queue, of which so many of the newest may be unacknowledged.
+    /// The items of a work queue. The value is how many of the newest items might be unacknowledged.
     Items(u64),
     /// Requests or responses.
     Calls,
@@ -97,8 +98,9 @@ impl ReaderFacts {
         }
     }
 
-    /// The facts that decide between the samples of two data writers, for a reader that shows this `depth`. Its unread
-    /// samples are expendable if it is best effort, or if the file system could not hold so many of them.
+    /// Adjusts the facts for an evictor that chooses between the samples of several data writers. `depth` is the
+    /// reader's. Its unread samples are expendable if it is best effort, or if the file system could not hold `depth`
+    /// of them.
     #[must_use]
     pub fn in_shortage(self, depth: u32, sample_bytes: u64, file_system_bytes: u64) -> Self {
         let is_expendable = self.is_best_effort || u64::from(depth).saturating_mul(sample_bytes) > file_system_bytes;
@@ -150,18 +152,19 @@ impl Retention {
 #[inline]
 pub fn retention(writer: &WriterFacts, reader: &ReaderFacts) -> Retention {
     let history = if writer.has_ended { 0 } else { u64::from(writer.history) };
-    let owed = if writer.is_lossless && reader.is_lossless { reader.unread } else { 0 };
+    let lossless_unread = if writer.is_lossless && reader.is_lossless { reader.unread } else { 0 };
     let kept = Retention::default()
         .with(Rank::Expendable, history.max(writer.backlog))
         .with(reader.rank, reader.unread.min(reader.depth.into()));
     match writer.kind {
-        SampleKind::Messages if writer.has_ended && !reader.reads_streams => kept.with(Rank::Left, owed),
+        SampleKind::Messages if writer.has_ended && !reader.reads_streams => kept.with(Rank::Left, lossless_unread),
         SampleKind::Messages => {
+            // With KEEP_LAST, late joiners are guaranteed only the newest sample.
             let promised_history = if writer.keeps_all { history } else { history.min(1) };
-            kept.with(Rank::History, history).with(Rank::Promised, owed.max(promised_history))
+            kept.with(Rank::History, history).with(Rank::Promised, lossless_unread.max(promised_history))
         }
         SampleKind::Items(unacknowledged) => kept.with(Rank::Promised, unacknowledged),
-        // A client waits for each call.
+        // A client waits for each response, so calls are kept beyond a small depth.
         SampleKind::Calls => kept.with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into())),
         SampleKind::Journaled => kept,
     }

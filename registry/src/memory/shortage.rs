@@ -60,7 +60,7 @@ impl<'a> Shortage<'a> {
         evictor_of(self.registry.index, self.registry.id)
     }
 
-    /// Whether the process of an [`evictor`](Self::evictor) may still store anything. Makes one system call.
+    /// Whether the process of an [`evictor`](Self::evictor) is alive, and so might still write. Makes one system call.
     pub fn is_evictor_alive(self, evictor: u32) -> bool {
         if evictor == self.evictor() {
             return true;
@@ -71,8 +71,8 @@ impl<'a> Shortage<'a> {
         is_in_entry && LivenessProbe::new(&self.registry.dir, &self.registry.lock).is_alive(index)
     }
 
-    /// Whether another context is cleaning up after dead ones, whose memory may then be free soon. The reapers of older
-    /// releases do not show that. Makes one system call.
+    /// Whether another context is cleaning up after dead ones, whose memory may then be free soon. Reapers of older
+    /// releases are not detected. Makes one system call.
     pub fn has_other_reaper(self) -> bool {
         self.registry.lock.is_held_by_another(REAPERS_BYTE).unwrap_or(false)
     }
@@ -80,7 +80,8 @@ impl<'a> Shortage<'a> {
     /// What a publisher has passed to [`limit_history`](crate::OwnSlot::limit_history), if anything.
     pub fn history_limit(self, s: SlotId) -> Option<u32> {
         let is_limited = self.registry.map.hot(s.index)?.qos().0 & LIMITED != 0;
-        self.registry.map.history(s.index).filter(|_| is_limited).map(|word| word.load(Ordering::Relaxed) as u32)
+        let word = self.registry.map.history(s.index)?;
+        is_limited.then(|| word.load(Ordering::Relaxed) as u32)
     }
 
     /// Whether this is a client, or a publisher whose QoS lets samples be lost: one that is not both reliable and
@@ -97,8 +98,10 @@ impl<'a> Shortage<'a> {
     /// Hides the key table of an ended publisher, before its samples are evicted. If samples are missing in a table, a
     /// reader assumes that newer ones have replaced them. Without a table, it counts them as lost.
     pub fn remove_key_table(self, index: u32) {
-        let is_keyed = self.registry.map.hot(index).is_some_and(|hot| hot.qos().is_keyed());
-        if let Some(table) = self.registry.map.key_table(index).filter(|_| is_keyed) {
+        if !self.registry.map.hot(index).is_some_and(|hot| hot.qos().is_keyed()) {
+            return;
+        }
+        if let Some(table) = self.registry.map.key_table(index) {
             table.store(0, Ordering::Relaxed);
         }
     }

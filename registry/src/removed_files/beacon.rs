@@ -1,13 +1,13 @@
 //! Evidence that processes are in a domain, which outlasts the removal of the domain's files.
 //!
-//! Each member holds a shared lock on one byte of the directory of all domains: its *beacon*. The upper half of the
-//! byte's number is a hash of the domain's name, and the lower half is the inode of the member's file `lock`. So one
-//! system call shows whether the domain has members with another lock file. `SHOAL_DIR` itself can be removed too, so a
-//! member has a second beacon on the top directory of the file system.
+//! Each member holds a shared byte-range lock on the directory of all domains (`SHOAL_DIR`): its *beacon*. The upper
+//! half of the byte's offset is a hash of the domain's name, and the lower half is the inode number of the member's
+//! file `lock`. So a query of the domain's range shows whether it has members with another lock file. `SHOAL_DIR`
+//! itself can be removed too, so a member has a second beacon on the top directory of that file system.
 //!
 //! A mount hides both of these. So a third beacon is on `/`. Its hash includes the mount namespace, because the same
-//! path may lead elsewhere in another one. Its lower half includes the device, because two file systems have the same
-//! inodes.
+//! path may lead elsewhere in another one. Its lower half includes the device, because two file systems may use the
+//! same inode numbers.
 //!
 //! A member locks its beacon after it has entered, and releases it before it leaves. The kernel releases the beacon of
 //! a killed process, perhaps a moment after it has released the process's other locks.
@@ -22,8 +22,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// How many bytes the beacons of one domain have.
-const BYTES: u64 = 1 << 32;
+/// The length of one domain's range of offsets.
+const RANGE_LEN: u64 = 1 << 32;
 
 /// The beacons of one domain, as seen by a process with a certain lock file.
 pub(crate) struct Beacon {
@@ -41,12 +41,12 @@ struct BeaconDir {
 
 impl BeaconDir {
     fn open(directory: &Path, name: &Path, lock: u64) -> io::Result<BeaconDir> {
-        // The number of a byte has at most 63 bits.
-        let start = (name_hash(name.as_os_str().as_bytes()) >> 34) * BYTES;
+        // Use 30 bits of the hash, because a lock's offset has at most 63 bits.
+        let start = (name_hash(name.as_os_str().as_bytes()) >> 34) * RANGE_LEN;
         Ok(BeaconDir {
             file: LockFile::open_directory(directory)?,
-            bytes: start..start + BYTES,
-            own: start + lock % BYTES,
+            bytes: start..start + RANGE_LEN,
+            own: start + lock % RANGE_LEN,
         })
     }
 

@@ -52,10 +52,9 @@ impl<'a> FileCheck<'a> {
         if let Some(removal) = self.find_removal() {
             self.record(removal);
         }
-        if is_alerted
-            && (alert == self.registry.id
-                || self.has_lost_segment(self.registry.id, |name| !self.registry.dir.has(name)))
-        {
+        let lacks_own_segment = || self.has_lost_segment(self.registry.id, |name| !self.registry.dir.has(name));
+        // An alert for a removed segment is the id of the segment's owner.
+        if is_alerted && (alert == self.registry.id || lacks_own_segment()) {
             self.record(Removal::Segment(self.registry.id));
         }
         while let Some(removal) = self.registry.removals.next_to_log() {
@@ -88,12 +87,12 @@ impl<'a> FileCheck<'a> {
     fn record(self, removal: Removal) {
         if self.registry.removals.add(removal) {
             match removal {
-                // Each newcomer finds the missing names itself, and must not disturb real-time threads again.
+                // Alert only once per domain: every newcomer finds this again, and alerts disturb real-time threads.
                 Removal::Unlinked if self.registry.map.header().unlink_alerted().swap(1, Ordering::Relaxed) != 0 => {}
                 Removal::Segment(owner) => self.registry.map.alert(Some(owner)),
                 _ => self.registry.map.alert(None),
             }
-            // The word may have had this value before, and this context still has to log the finding.
+            // Force this context's next `check_alert` to log the finding, even if the alert word has not changed.
             self.registry.removals.seen.store(u64::MAX, Ordering::Relaxed);
         }
     }

@@ -19,10 +19,10 @@ use std::os::unix::net::UnixDatagram;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// How often a keeper checks the domain's files. Once its socket is removed, no other user can wake it.
-const PERIOD: Duration = Duration::from_secs(1);
-/// A process that locks its memory pays for the whole stack. The logger needs most of this.
-const STACK: usize = 256 << 10;
+/// How often a keeper checks the domain's files. It polls, because no request wakes it once its socket is removed.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+/// The keeper's stack is small, because `mlockall` would make all of it resident. The logger needs most of this.
+const STACK_SIZE: usize = 256 << 10;
 
 /// The keeper of a context.
 #[derive(Clone, Copy)]
@@ -53,21 +53,23 @@ impl<'a> Keeper<'a> {
     fn socket(self) -> io::Result<Arc<UnixDatagram>> {
         let name = self.socket_name();
         let mut current = self.registry.keeper.lock();
-        if let Some(socket) = current.as_ref().filter(|_| self.registry.dir.has(&name)) {
-            return Ok(socket.clone());
+        match &*current {
+            Some(socket) if self.registry.dir.has(&name) => return Ok(socket.clone()),
+            _ => {}
         }
         match self.registry.dir.bind(&name) {
             Ok(socket) => {
-                socket.set_read_timeout(Some(PERIOD))?;
+                socket.set_read_timeout(Some(CHECK_PERIOD))?;
                 Ok(current.insert(Arc::new(socket)).clone())
             }
-            // The old socket still serves as a timer.
+            // Keep the old socket: its read time-out still paces the checks.
             Err(error) => current.clone().ok_or(error),
         }
     }
 
     fn answer(self, newcomer: &File) -> io::Result<()> {
-        // This context's own descriptor of `lock` would keep the context alive for as long as the newcomer had it.
+        // Send a new descriptor. A copy of this context's own would share its locks, so the context would seem alive
+        // for as long as the newcomer kept it.
         let lock = self.registry.lock.open_path()?;
         let registry = reopen(self.registry.map.file().ok_or(io::ErrorKind::NotFound)?, libc::O_PATH)?;
         send_files(newcomer, [lock.as_fd(), registry.as_fd()])
@@ -81,7 +83,7 @@ pub(crate) fn start(registry: &Arc<Registry>) {
     }
     let keeper = Keeper::of(registry);
     let weak = Arc::downgrade(registry);
-    let builder = std::thread::Builder::new().name("shoal-keeper".into()).stack_size(STACK);
+    let builder = std::thread::Builder::new().name("shoal-keeper".into()).stack_size(STACK_SIZE);
     if let Err(error) = keeper.socket().and_then(|_| background::spawn(builder, move || serve(&weak))) {
         keeper.stop();
         log::warn!(

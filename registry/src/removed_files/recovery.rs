@@ -1,4 +1,4 @@
-//! *Survivors*: living members of a domain whose files somebody has removed, renamed, or hidden by a mount.
+//! Finds the survivors of a domain: living members whose files somebody has removed, renamed, or hidden by a mount.
 //!
 //! A removed file cannot get its name back, but the survivors still have it open. So a newcomer gets `lock` and
 //! `registry` from a survivor: from its [keeper](crate::removed_files::fd_server) in a group's domain, and otherwise
@@ -39,7 +39,8 @@ pub(crate) enum Survivors {
     Unreachable,
 }
 
-/// Searches for the members of a domain whose named files have no members. `dir` is the directory `path`, if it exists.
+/// Searches for survivors, after the caller has found no members through the files in the domain's directory. `dir` is
+/// the directory `path`, if it exists.
 pub(crate) fn find(path: &Path, dir: Option<&DomainDir>) -> Survivors {
     if !beacon::has_members(path) {
         return Survivors::None;
@@ -52,6 +53,7 @@ pub(crate) fn find(path: &Path, dir: Option<&DomainDir>) -> Survivors {
         let reachable = processes.into_iter().find(|process| process.has_directory);
         return reachable.map_or(Survivors::Unreachable, |process| Survivors::Reachable(process.files));
     }
+    // There is a beacon, but no visible process. Its owner may just have been killed, so wait for the beacon to go.
     let end = Instant::now() + BEACON_RELEASE_TIMEOUT;
     while beacon::has_members(path) {
         if Instant::now() >= end {
@@ -115,7 +117,7 @@ pub(crate) fn members_in_proc(path: &Path) -> Vec<Process> {
     let mut found: Vec<Process> = Vec::new();
     for (_, folder) in shoal_shm::procfs::processes(Path::new("/")) {
         let open = Descriptors::of(&folder);
-        for process in open.domains().into_iter().filter_map(|held| examine(&open, held, path, &root, &dir)) {
+        for process in open.domains().into_iter().filter_map(|their_dir| examine(&open, their_dir, path, &root, &dir)) {
             if !found.iter().any(|known| is_same(&known.lock, &process.lock)) {
                 found.push(process);
             }
@@ -124,26 +126,28 @@ pub(crate) fn members_in_proc(path: &Path) -> Vec<Process> {
     found
 }
 
-/// Checks whether a process that has the directory `held` open is a member of the domain with the directory `path`.
-/// `dir` is that path without symbolic links, and `root` is its directory of all domains.
-fn examine(open: &Descriptors, held: &Path, path: &Path, root: &Path, dir: &Path) -> Option<Process> {
-    let files = Files { registry: open.only(&held.join(FILE))?, lock: open.only(&held.join(LOCK))? };
+/// Checks whether a process that has `their_dir` open is a member of the domain with the directory `path`. `dir` is
+/// that path without symbolic links, and `root` is its directory of all domains.
+fn examine(open: &Descriptors, their_dir: &Path, path: &Path, root: &Path, dir: &Path) -> Option<Process> {
+    let files =
+        Files { registry: open.open_unique(&their_dir.join(FILE))?, lock: open.open_unique(&their_dir.join(LOCK))? };
     let lock = files.lock.metadata().ok().filter(Metadata::is_file)?;
     let ours = root.metadata().ok()?;
-    let is_here = if held == dir {
-        // In another mount namespace, the same path may lead to another directory.
-        let theirs = open.only(root)?.metadata().ok()?;
+    let is_our_domain = if their_dir == dir {
+        // In another mount namespace, the same path may lead to another directory. Accept the process if its root is
+        // ours, or is a removed directory of our file system, or if it has our mounts.
+        let theirs = open.open_unique(root)?.metadata().ok()?;
         is_same(&theirs, &ours) || (theirs.nlink() == 0 && theirs.dev() == ours.dev()) || open.has_our_mounts()
     } else {
         // The beacon of a renamed or unmounted directory still has the old name.
         beacon::has_member_with(path, &lock)
     };
     // A process keeps the files open for some time after it has left.
-    if !is_here || !LockFile::reopen(&files.lock).ok()?.is_held_by_another(PRESENCE).ok()? {
+    if !is_our_domain || !LockFile::reopen(&files.lock).ok()?.is_held_by_another(PRESENCE).ok()? {
         return None;
     }
     // A process that has ended meanwhile is no survivor.
-    let theirs = open.only(held)?.metadata().ok()?;
+    let theirs = open.open_unique(their_dir)?.metadata().ok()?;
     let has_directory = dir.metadata().is_ok_and(|ours| is_same(&theirs, &ours));
     Some(Process { files, lock, has_directory })
 }
@@ -171,7 +175,6 @@ impl Descriptors {
         self.links.iter().filter(|(_, to)| to.ends_with(FILE)).filter_map(|(_, to)| to.parent()).collect()
     }
 
-    /// Whether the process is in the mount namespace of this thread.
     fn has_our_mounts(&self) -> bool {
         let theirs = read_link(self.process.join("ns/mnt")).ok();
         theirs.is_some() && theirs == read_link("/proc/thread-self/ns/mnt").ok()
@@ -179,8 +182,9 @@ impl Descriptors {
 
     /// The file with this path. `None` if the process has several, because then it is unknown which files belong
     /// together.
-    fn only(&self, path: &Path) -> Option<File> {
-        // O_PATH has no effect on the file, which matters because the descriptor may be another one by now.
+    fn open_unique(&self, path: &Path) -> Option<File> {
+        // The descriptor may refer to another file by now. So open it with O_PATH, which has no side effects, and check
+        // the path again.
         let open = |link: &PathBuf| OpenOptions::new().read(true).custom_flags(libc::O_PATH).open(link).ok();
         let is_it = |file: &File| {
             target_of(Path::new(&format!("/proc/self/fd/{}", file.as_raw_fd()))).is_some_and(|to| to == path)

@@ -25,7 +25,6 @@ pub(crate) enum Removal {
 }
 
 impl Removal {
-    /// The warning that the context with the id `own` logs.
     pub(crate) fn warning(self, own: u64) -> String {
         match self {
             Removal::Unlinked => format!(
@@ -80,7 +79,6 @@ impl Removals {
         self.found.lock().contains_key(&removal)
     }
 
-    /// A finding that was not logged yet.
     pub(crate) fn next_to_log(&self) -> Option<Removal> {
         let mut found = self.found.lock();
         let (removal, is_logged) = found.iter_mut().find(|(_, is_logged)| !**is_logged)?;

@@ -70,7 +70,6 @@ impl<'a> Announcer<'a> {
         }
     }
 
-    /// Rings the contexts that watch the whole graph.
     fn wake_watchers(self) {
         for doorbell in bitmap::members(self.graph.map.header().watch()).filter_map(|ctx| self.graph.doorbell_of(ctx)) {
             doorbell.wake_after_fence();
@@ -79,29 +78,24 @@ impl<'a> Announcer<'a> {
 
     /// Rings the peers that want to know what just happened to this slot. The caller has announced the change.
     fn wake_interested(self, search: &Search<'_>, index: u32, word: Word) {
-        let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
+        let Some(peer_kind) = word.kind().and_then(Kind::topic_peer) else { return };
         let Some(hot) = self.graph.map.hot(index) else { return };
         let has_joined = word.state() == Some(SlotState::Live);
         let own = SlotId { index, incarnation: word.incarnation() };
-        search.for_each_peer(peers, word.topic(), 0, &mut |peer| {
-            let wants = peer.hot.qos().interest();
-            if wants == Interest::default() || peer.state == SlotState::Closed {
+        search.for_each_peer(peer_kind, word.topic(), 0, &mut |peer| {
+            let interest = peer.hot.qos().interest();
+            if interest == Interest::default() || peer.state == SlotState::Closed {
                 return;
             }
-            let change = if peer.hot.match_key() != hot.match_key() {
-                if has_joined {
-                    Interest::INCOMPATIBLE_TYPE
-                } else {
-                    Interest::default()
-                }
-            } else if !has_joined {
-                Interest::PEER_LEFT
-            } else if self.is_compatible(own, hot, peer.slot, peer.hot, peers) {
-                Interest::MATCHED
-            } else {
-                Interest::INCOMPATIBLE_QOS
+            let has_same_type = peer.hot.match_key() == hot.match_key();
+            let change = match (has_same_type, has_joined) {
+                (false, false) => return,
+                (false, true) => Interest::INCOMPATIBLE_TYPE,
+                (true, false) => Interest::PEER_LEFT,
+                (true, true) if self.is_compatible(own, hot, peer.slot, peer.hot, peer_kind) => Interest::MATCHED,
+                (true, true) => Interest::INCOMPATIBLE_QOS,
             };
-            if wants.meets(change) {
+            if interest.meets(change) {
                 if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
                     doorbell.wake_after_fence();
                 }
@@ -113,12 +107,12 @@ impl<'a> Announcer<'a> {
     /// changed.
     pub fn wake_matched(self, s: SlotId) {
         let Some(word) = self.graph.word(s.index).filter(|word| word.incarnation() == s.incarnation) else { return };
-        let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
+        let Some(peer_kind) = word.kind().and_then(Kind::topic_peer) else { return };
         let Some(hot) = self.graph.map.hot(s.index) else { return };
         // ORDERING(registry.interest): the change is stored, then comes the fence, then the peers' wake-up requests are
         // read; pairs with the fence in `want`.
         fence(Ordering::SeqCst);
-        self.graph.for_each_matching(peers, word.topic(), hot.match_key(), &mut |peer| {
+        self.graph.for_each_matching(peer_kind, word.topic(), hot.match_key(), &mut |peer| {
             if peer.hot.qos().interest().meets(Interest::MATCHED) {
                 if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
                     doorbell.wake_after_fence();
@@ -127,18 +121,17 @@ impl<'a> Announcer<'a> {
         });
     }
 
-    /// Whether the QoS profiles of a slot and its peer are compatible.
-    fn is_compatible(self, own: SlotId, hot: &HotCell, peer: SlotId, peer_hot: &HotCell, peers: Kind) -> bool {
+    fn is_compatible(self, own: SlotId, hot: &HotCell, peer: SlotId, peer_hot: &HotCell, peer_kind: Kind) -> bool {
         let (Some(mine), Some(theirs)) = (self.graph.profile(own, hot), self.graph.profile(peer, peer_hot)) else {
             return false;
         };
-        match peers {
+        match peer_kind {
             Kind::Subscription => qos_compatible(&mine, &theirs).is_ok(),
             _ => qos_compatible(&theirs, &mine).is_ok(),
         }
     }
 
-    /// Ends what [`watch_graph`](crate::Registry::watch_graph) began, for any context.
+    /// Undoes [`watch_graph`](crate::Registry::watch_graph), for any context.
     pub(crate) fn unwatch(self, ctx: usize) {
         bitmap::clear(self.graph.map.header().watch(), ctx);
     }

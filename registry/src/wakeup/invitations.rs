@@ -1,8 +1,9 @@
-//! How a publisher finds the subscriptions that [read ahead](shoal_shm::read_ahead), and tells their contexts to begin.
+//! How a publisher finds the subscriptions that [read ahead](shoal_shm::read_ahead), and signals their contexts to
+//! start copying a transfer.
 //!
-//! A subscription asks by storing its own slot id in its detail. No earlier owner of the slot has left that value, so
-//! a subscription of an older release never asks. A publisher takes the request away, stores an *invitation* in the
-//! subscription's context entry, and wakes the threads that wait for the subscription.
+//! A subscription requests read-ahead by storing its own slot id in its detail. A value left by an earlier owner of the
+//! slot never matches, so a subscription of an older release never seems to request it. A publisher clears the request,
+//! stores an *invitation* in the subscription's context entry, and wakes the threads that wait for the subscription.
 //!
 //! Both words are hints, and need no order: an invitation that is missed, overwritten or outdated only means that the
 //! take copies the whole message.
@@ -14,7 +15,7 @@ use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;
 use crate::layout::{READ_AHEAD_REQUEST, TRANSFERS};
 
-/// A publisher's call to one subscription.
+/// A publisher's signal to one subscription that a transfer has begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Invitation {
     /// The publisher, which has opened a transfer.

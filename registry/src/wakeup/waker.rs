@@ -33,12 +33,12 @@ impl<'a> Waker<'a> {
         self.wake_mask(context, u16::MAX);
     }
 
-    /// Wakes the threads of a context that sleep at the doorbells in the mask `names`. The caller must have read the
+    /// Wakes the threads of a context that sleep at the doorbells in the mask `mask`. The caller must have read the
     /// mask with [`HotCell::doorbells`] after it got this waker.
     #[inline]
-    pub fn wake_mask(self, context: u16, names: u16) {
+    pub fn wake_mask(self, context: u16, mask: u16) {
         if let Some(doorbells) = self.0.doorbell_of(context) {
-            doorbells.wake_mask(names);
+            doorbells.wake_mask(mask);
         }
     }
 }
