@@ -57,7 +57,7 @@ pub fn write_record<const N: usize>(file: &File, index: u64, words: [u64; N]) {
     let _ = file.write_all_at(words.map(u64::to_le_bytes).as_flattened(), index * size_of_val(&words) as u64);
 }
 
-/// A place in a hash table of fixed size. A record replaces an earlier one that has the same place.
+/// A slot in a file that is a hash table of fixed size. On a collision, the newer record replaces the older one.
 pub struct Record {
     file: Arc<File>,
     hash: u64,
@@ -96,7 +96,7 @@ pub fn name(kind: &str, context: u64) -> String {
     format!("{kind}.{context:016x}")
 }
 
-/// A file of a context that has ended.
+/// A file whose context no longer exists.
 pub struct LeftFile<'a> {
     /// The part of the name before the context.
     pub kind: &'a str,

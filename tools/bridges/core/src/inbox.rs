@@ -1,4 +1,4 @@
-//! The way from other threads to the main loop of a bridge.
+//! The channel from other threads to the main loop of a bridge.
 
 use shoal_rmw::{Callback, GuardCondition};
 use std::sync::mpsc::{channel, Receiver, Sender};

@@ -1,4 +1,4 @@
-//! Reports lost messages, in the log and for `shoal why`.
+//! Reports lost messages: in the log, at most once a minute for each source, and in the status for `shoal why`.
 
 use crate::time::Time;
 use parking_lot::Mutex;
@@ -54,7 +54,7 @@ impl Losses {
         self.record(readers, now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
     }
 
-    /// Reports messages that may have arrived at a reader. Only the status has their bound.
+    /// Reports messages that a reader may or may not have received. Their number appears only in the traffic counters.
     pub fn report_doubt(&mut self, reader: Reader, now: Time, topic: &str, reason: impl Display) {
         self.record(vec![reader], now, topic, format!("possibly lost messages: {reason}"));
     }

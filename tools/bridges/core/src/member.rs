@@ -88,15 +88,15 @@ impl Member {
     }
 }
 
-/// The registry is read slot by slot, so an endpoint may be listed without a node that has just come or gone. A bridge
-/// would take such a publisher for one that must not cross, and drop its messages for good.
+/// Reads the graph consistently. The registry is read slot by slot, so an endpoint may appear without its node (an
+/// orphan). A bridge would treat such a publisher as denied, and drop its messages for good.
 fn with_their_nodes(mut read: impl FnMut() -> Result<Vec<Detail>>) -> Result<Vec<Detail>> {
     let entries = read()?;
     let before = orphans(&entries);
     if before.is_empty() {
         return Ok(entries);
     }
-    // The graph has changed again if there are other orphans now, so the bridge will read it once more.
+    // Omit new orphans. They mean that the graph has changed again, so the bridge will soon read it once more.
     let mut entries = read()?;
     let new = &orphans(&entries) - &before;
     entries.retain(|entry| !new.contains(&entry.gid));

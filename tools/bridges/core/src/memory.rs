@@ -1,4 +1,4 @@
-//! How much shared memory the publishers of each peer hold.
+//! Accounts for the shared memory that each peer's proxy publishers hold, and enforces the memory quotas.
 //!
 //! Only the messages that a proxy publisher has to keep are counted: its last message, or its history if it is
 //! latched. Messages that it keeps for slow subscriptions are not counted, because it drops them when memory is short.
@@ -30,16 +30,16 @@ pub struct MemoryQuotas {
     /// The quota of a single peer. `of_all` is the quota of all peers together.
     of_each: u64,
     of_all: u64,
-    longest: usize,
+    max_message: usize,
     rejections: Arc<Rejections>,
 }
 
 impl MemoryQuotas {
-    /// `size` is the size of the file system, `quota` the user's limit for each peer, and `longest` the limit for one
-    /// message. All are in bytes.
-    pub fn new(size: u64, quota: Option<u64>, longest: usize, rejections: Arc<Rejections>) -> Arc<Self> {
+    /// `size` is the size of the file system, `quota` the user's limit for each peer, and `max_message` the limit for
+    /// one message, all in bytes. By default one peer may use half of the file system, and all together three quarters.
+    pub fn new(size: u64, quota: Option<u64>, max_message: usize, rejections: Arc<Rejections>) -> Arc<Self> {
         let of_each = quota.unwrap_or(size / 2);
-        Arc::new(Self { held: Mutex::default(), of_each, of_all: of_each.max(size / 4 * 3), longest, rejections })
+        Arc::new(Self { held: Mutex::default(), of_each, of_all: of_each.max(size / 4 * 3), max_message, rejections })
     }
 
     /// How many more bytes the peer may hold.
@@ -49,11 +49,11 @@ impl MemoryQuotas {
         self.of_each.saturating_sub(own).min(self.of_all.saturating_sub(held.total))
     }
 
-    /// Replaces `less` bytes by `more` bytes in the peer's total.
-    fn exchange(&self, peer: &str, less: u64, more: u64) {
+    /// Subtracts `released` bytes from the peer's total, and adds `added` bytes.
+    fn adjust(&self, peer: &str, released: u64, added: u64) {
         let Held { by_peer, total } = &mut *self.held.lock();
-        *total = *total - less + more;
-        let own = by_peer.get(peer).map_or(0, |own| own - less) + more;
+        *total = *total - released + added;
+        let own = by_peer.get(peer).map_or(0, |own| own - released) + added;
         match (own, by_peer.get_mut(peer)) {
             (0, _) => {
                 by_peer.remove(peer);
@@ -71,7 +71,7 @@ impl MemoryQuotas {
 pub struct Room {
     /// How many of the newest messages, including the next one.
     pub messages: usize,
-    /// That is less than the QoS profile would keep.
+    /// The quota allows fewer messages than the QoS profile would keep.
     pub is_short: bool,
 }
 
@@ -101,7 +101,7 @@ impl Account {
     /// # Errors
     /// The quota that the message would exceed even alone.
     pub fn room_for(&self, length: usize) -> Result<Room, Excess> {
-        if length > self.memory.longest {
+        if length > self.memory.max_message {
             return Err(Excess::Message);
         }
         let replaced = usize::from(self.kept.len() == self.depth);
@@ -122,14 +122,14 @@ impl Account {
     /// Counts a message that the publisher has sent, after which it keeps what [`room_for`](Self::room_for) has allowed.
     pub fn add(&mut self, length: usize, room: Room) {
         let dropped = (self.kept.len() + 1).saturating_sub(room.messages);
-        self.memory.exchange(&self.peer, self.kept.drain(..dropped).sum(), length as u64);
+        self.memory.adjust(&self.peer, self.kept.drain(..dropped).sum(), length as u64);
         self.kept.push_back(length as u64);
     }
 }
 
 impl Drop for Account {
     fn drop(&mut self) {
-        self.memory.exchange(&self.peer, self.kept.iter().sum(), 0);
+        self.memory.adjust(&self.peer, self.kept.iter().sum(), 0);
     }
 }
 

@@ -70,7 +70,10 @@ impl LinkOptions {
     pub fn obstacle(&self) -> Option<String> {
         let is_loopback =
             |it: &Address| it.host == "localhost" || it.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-        let first = self.listen.first().filter(|_| self.connect.is_empty() && self.listen.iter().all(is_loopback))?;
+        let first = self.listen.first()?;
+        if !self.connect.is_empty() || !self.listen.iter().all(is_loopback) {
+            return None;
+        }
         Some(format!(
             "the bridge listens only on loopback, which no other computer reaches. Start it with --listen 0.0.0.0:{}, \
              or with --connect HOST:PORT",

@@ -50,9 +50,9 @@ impl Policy {
     /// Combines the user's settings for `topic` on its way to the bridge named `to`. Later settings override earlier
     /// ones.
     pub fn of(settings: &[TopicSetting], topic: &str, to: Option<&str>) -> Self {
-        let meant = settings.iter().filter(|setting| setting.topics.covers_topic(topic));
-        let meant = meant.filter(|setting| setting.to.as_ref().is_none_or(|name| Some(name.as_str()) == to));
-        meant.fold(Self::default(), |earlier, TopicSetting { policy, .. }| Self {
+        let matching = settings.iter().filter(|setting| setting.topics.covers_topic(topic));
+        let matching = matching.filter(|setting| setting.to.as_ref().is_none_or(|name| Some(name.as_str()) == to));
+        matching.fold(Self::default(), |earlier, TopicSetting { policy, .. }| Self {
             rate: policy.rate.or(earlier.rate),
             bytes: policy.bytes.or(earlier.bytes),
             priority: policy.priority.or(earlier.priority),
@@ -77,25 +77,26 @@ pub struct Budget {
     /// The policy that is enforced.
     pub policy: Policy,
     /// The earliest time at which the next message may be sent.
-    free: Option<Time>,
+    next_send: Option<Time>,
 }
 
 impl Budget {
     /// A budget that allows a message at once.
     pub fn new(policy: Policy) -> Self {
-        Self { policy, free: None }
+        Self { policy, next_send: None }
     }
 
     /// The time until which no message may be sent. `None`: a message may be sent now.
     pub fn spent_until(&self, now: Time) -> Option<Time> {
-        self.free.filter(|free| *free > now)
+        self.next_send.filter(|next_send| *next_send > now)
     }
 
     /// Records that a message of `length` bytes was sent.
     pub fn spend(&mut self, now: Time, length: usize) {
+        // The stricter limit gives the pause. It counts from the planned time of this message, unless that is long ago.
         let times = [self.policy.rate.map(f64::recip), self.policy.bytes.map(|bytes| length as f64 / bytes)];
-        let from = self.free.filter(|free| *free + SLACK > now).unwrap_or(now);
-        self.free = times.into_iter().flatten().reduce(f64::max).map(|time| from + Duration::from_secs_f64(time));
+        let from = self.next_send.filter(|next_send| *next_send + SLACK > now).unwrap_or(now);
+        self.next_send = times.into_iter().flatten().reduce(f64::max).map(|time| from + Duration::from_secs_f64(time));
     }
 }
 
@@ -192,7 +193,7 @@ mod tests {
     #[test]
     fn the_stricter_limit_holds() {
         let sent_in_a_second = |length| {
-            let mut budget = Budget { policy: policy(&["/t,rate=50,bytes=1000"], "/t", None), free: None };
+            let mut budget = Budget { policy: policy(&["/t,rate=50,bytes=1000"], "/t", None), next_send: None };
             let begun = Time::default();
             let moments = (0..1000).step_by(3).map(|millis| begun + Duration::from_millis(millis));
             let mut sent = 0;

@@ -97,7 +97,11 @@ impl Rejections {
             *largest = length.max(*largest);
             return false;
         }
-        topics.len() < MAX_TOPICS && topics.insert(topic.to_owned(), length).is_none()
+        if topics.len() >= MAX_TOPICS {
+            return false;
+        }
+        topics.insert(topic.to_owned(), length);
+        true
     }
 
     /// Counts an entity for which the domain has no room, and logs the first one.

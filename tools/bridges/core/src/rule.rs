@@ -98,7 +98,7 @@ impl Rule {
 
     fn check(&self) -> Result<(), &'static str> {
         match self.class {
-            Some(Class::Action) if self.names_a_part() => {
+            Some(Class::Action) if self.names_part_of_action() => {
                 Err("a part of an action is a topic or a service; leave action: out")
             }
             Some(Class::Node) if self.peer.is_some() => {
@@ -108,45 +108,47 @@ impl Rule {
         }
     }
 
-    fn names_a_part(&self) -> bool {
+    fn names_part_of_action(&self) -> bool {
         self.parts.iter().any(|part| part == action_names::SEGMENT)
     }
 
     fn matches(&self, class: Class, name: &str) -> bool {
-        let is_meant = self.class.map_or(class != Class::Node, |own| own == class);
-        is_meant && parts_match(&self.parts, &name.trim_start_matches('/').split('/').collect::<Vec<_>>())
+        let is_of_class = self.class.map_or(class != Class::Node, |own| own == class);
+        is_of_class && parts_match(&self.parts, &name.trim_start_matches('/').split('/').collect::<Vec<_>>())
     }
 
     /// Whether the rule matches this topic, service or node, or the action to which the topic or service belongs.
     pub(crate) fn covers(&self, class: Class, name: &str) -> bool {
-        let Some(action) = action_of(name).filter(|_| class != Class::Node) else { return self.matches(class, name) };
-        // `topic:/**` and `service:/**` do not match the parts of actions.
-        let is_broad = self.class.is_some() && self.last() == "**" && !self.names_a_part();
-        self.matches(Class::Action, action) || !is_broad && self.matches(class, name)
+        let action = if class == Class::Node { None } else { action_of(name) };
+        let Some(action) = action else { return self.matches(class, name) };
+        // `topic:/**` and `service:/**` do not match the topics and services that make up an action.
+        let is_broad = self.class.is_some() && self.last_part() == "**" && !self.names_part_of_action();
+        self.matches(Class::Action, action) || (!is_broad && self.matches(class, name))
     }
 
+    /// For `--topic`. Unlike [`covers`](Self::covers), a broad pattern also matches the topics of actions.
     pub(crate) fn covers_topic(&self, name: &str) -> bool {
         self.matches(Class::Topic, name) || self.covers(Class::Topic, name)
     }
 
     /// Whether the rule matches all services below some name.
     pub(crate) fn names_all_services(&self) -> bool {
-        matches!(self.class, None | Some(Class::Service)) && matches!(self.last(), "*" | "**")
+        matches!(self.class, None | Some(Class::Service)) && matches!(self.last_part(), "*" | "**")
     }
 
     pub(crate) fn matches_any_name(&self) -> bool {
         self.parts == ["**"]
     }
 
-    fn last(&self) -> &str {
+    fn last_part(&self) -> &str {
         self.parts.last().map_or("", String::as_str)
     }
 
     /// Whether the rule names this parameter service of some node explicitly, and not only through a broad wildcard.
     pub(crate) fn names_parameter_service(&self, service: &str) -> bool {
         matches!(self.class, None | Some(Class::Service))
-            && self.last().contains("param")
-            && part_matches(self.last(), service)
+            && self.last_part().contains("param")
+            && part_matches(self.last_part(), service)
     }
 
     /// Whether the rule's `peer=` matches this certificate. `None`: the rule has no `peer=`.

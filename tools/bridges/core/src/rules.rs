@@ -1,4 +1,5 @@
-//! Decides by the `--allow` and `--deny` rules whether a node, topic or service may cross.
+//! Decides by the `--allow` and `--deny` rules whether a node, topic or service may cross. A `--deny` rule also blocks
+//! the side channels of what it names, such as a service's event topic, or `/parameter_events` for parameter services.
 
 use crate::rule::{Class, Direction, Rule};
 use shoal_rmw::action_names::action_of;
@@ -19,7 +20,7 @@ pub struct Refusal {
     pub name: String,
     /// The `--deny` rule that matches. `None`: no `--allow` rule matches.
     pub denied_by: Option<String>,
-    /// The name in the certificate of the peer for which the rules have decided so. `None`: for all peers.
+    /// The certificate name of the only peer to which the refusal applies. `None`: it applies to all peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
 }
@@ -48,12 +49,12 @@ pub struct Crossing<'a> {
     name: &'a str,
     /// The direction of a topic's messages, or of the requests of a service or an action.
     direction: Direction,
-    /// The node that sends, if that is known.
+    /// The node that sends. `None`: it is not known. Empty: the endpoint only receives.
     sender: Option<&'a str>,
 }
 
 impl<'a> Crossing<'a> {
-    /// Describes an endpoint. `shown` is `Out` for a local endpoint, and `In` for a remote endpoint.
+    /// Describes an endpoint. `shown` is where it becomes visible: `Out` for a local endpoint, `In` for a remote one.
     pub fn of(kind: Kind, name: &'a str, shown: Direction, node: Option<&'a str>) -> Self {
         let class = if matches!(kind, Kind::Service | Kind::Client) { Class::Service } else { Class::Topic };
         let sends = matches!(kind, Kind::Publisher | Kind::Client);
@@ -71,29 +72,26 @@ impl<'a> Crossing<'a> {
         let is_inward = rule.direction != Some(Direction::Out);
         let (owner, last) = name.rsplit_once('/').unwrap_or_default();
         let is_indirect = match (class, name.strip_suffix(SERVICE_EVENT)) {
-            (Class::Topic, Some(service)) => {
-                let service = Self { class: Class::Service, name: service, ..*self };
-                [direction, direction.reversed()]
-                    .iter()
-                    .any(|&direction| Self { direction, ..service }.is_denied_by(rule))
-            }
+            // An event topic exposes the requests and responses of its service, whichever way those travel.
+            (Class::Topic, Some(service)) => [direction, direction.reversed()]
+                .into_iter()
+                .any(|direction| Self { class: Class::Service, name: service, direction, sender }.is_denied_by(rule)),
+            // Denying one of the two services that set parameters denies both.
             (Class::Service, _) if SET.contains(&last) => {
                 is_this_way && SET.iter().any(|set| rule.covers(class, &format!("{owner}/{set}")))
             }
+            // Incoming events can set `use_sim_time`, and outgoing events reveal the sender's parameters.
             (Class::Topic, _) if name == PARAMETER_EVENTS && direction == Direction::In => {
                 is_inward && SET.iter().any(|set| rule.names_parameter_service(set))
             }
             (Class::Topic, _) if name == PARAMETER_EVENTS => {
                 let hides = |node: &str| !node.is_empty() && rule.covers(Class::Service, &format!("{node}/{GET}"));
-                is_inward
-                    && sender.map_or(
-                        rule.names_parameter_service(GET) || rule.has_peer() && rule.names_all_services(),
-                        hides,
-                    )
+                let may_hide_any = rule.names_parameter_service(GET) || (rule.has_peer() && rule.names_all_services());
+                is_inward && sender.map_or(may_hide_any, hides)
             }
             _ => false,
         };
-        is_indirect || is_this_way && rule.covers(class, name)
+        is_indirect || (is_this_way && rule.covers(class, name))
     }
 }
 
@@ -116,27 +114,25 @@ impl Rules {
     /// Checks whether a crossing is permitted for a peer.
     pub fn permit(&self, crossing: Crossing<'_>, peer: Peer<'_>) -> Result<(), Refusal> {
         let Crossing { class, name, direction, .. } = crossing;
-        let is_about = |rule: &Rule, if_unknown: bool| match peer {
-            Peer::Any => !rule.has_peer() || if_unknown,
+        // For `Peer::Any`, an `--allow` rule with `peer=` applies, and a `--deny` rule with `peer=` does not.
+        let is_for_peer = |rule: &Rule, is_allow: bool| match peer {
+            Peer::Any => !rule.has_peer() || is_allow,
             Peer::Certified(certificate) => rule.is_about_peer(certificate).unwrap_or(true),
         };
         let allows = |rule: &Rule| {
-            is_about(rule, true) && rule.direction.is_none_or(|own| own == direction) && rule.covers(class, name)
+            is_for_peer(rule, true) && rule.direction.is_none_or(|own| own == direction) && rule.covers(class, name)
         };
         let mut allowed = self.allow.iter().filter(|rule| rule.is_of_nodes() == (class == Class::Node)).peekable();
         let is_allowed = allowed.peek().is_none() || allowed.any(allows);
-        let denied_by = self.deny.iter().find(|rule| is_about(rule, false) && crossing.is_denied_by(rule));
+        let denied_by = self.deny.iter().find(|rule| is_for_peer(rule, false) && crossing.is_denied_by(rule));
         if denied_by.is_none() && is_allowed {
             return Ok(());
         }
         // A rule for a whole action is reported once, and not for each of the action's five parts.
         let is_whole = |action: &&str| denied_by.is_none_or(|rule| rule.covers(Class::Action, action));
         let (class, name) = action_of(name).filter(is_whole).map_or((class, name), |action| (Class::Action, action));
-        Err(Refusal {
-            name: format!("{}{name}", class.prefix()),
-            denied_by: denied_by.map(Rule::to_string),
-            peer: None,
-        })
+        let name = format!("{}{name}", class.prefix());
+        Err(Refusal { name, denied_by: denied_by.map(Rule::to_string), peer: None })
     }
 
     /// Whether a node crosses even if none of its endpoints does. With `--allow` it does not, so that discovery traffic
@@ -152,7 +148,7 @@ impl Rules {
 
     /// Whether the node of a local publisher may decide whether its messages on this topic cross.
     pub fn depend_on_node(&self, topic: &str) -> bool {
-        self.are_about_nodes() || topic == PARAMETER_EVENTS && !self.deny.is_empty()
+        self.are_about_nodes() || (topic == PARAMETER_EVENTS && !self.deny.is_empty())
     }
 
     /// A rule that keeps remote nodes out by their names. `None`: all remote nodes are admitted.

@@ -260,11 +260,15 @@ impl Settings {
     /// A setting has no meaning on DDS.
     pub fn dds_options(self, domain_id: usize) -> Result<Options, SettingsError> {
         let useless = |advice: String| Err(SettingsError::Useless(advice));
-        let (addresses, times) =
-            ([&self.listen, &self.connect].map(|list| !list.is_empty()), [self.patience, self.link_timeout]);
-        let [authority, certificate, key] =
-            [&self.tls_authority, &self.tls_certificate, &self.tls_key].map(Option::is_some);
-        let given = [addresses[0], addresses[1], times[0].is_some(), times[1].is_some(), authority, certificate, key];
+        let given = [
+            !self.listen.is_empty(),
+            !self.connect.is_empty(),
+            self.patience.is_some(),
+            self.link_timeout.is_some(),
+            self.tls_authority.is_some(),
+            self.tls_certificate.is_some(),
+            self.tls_key.is_some(),
+        ];
         if let Some(option) = first_given(Self::ZENOH_ONLY, given) {
             return useless(format!(
                 "--{option} is for Zenoh: leave it out, and use the settings of Fast DDS, such as ROS_STATIC_PEERS. For \
@@ -300,13 +304,13 @@ impl Settings {
         let view = View {
             domain_id: self.network_domain.unwrap_or(domain_id),
             namespace: self.namespace.map(|Text(namespace)| namespace).unwrap_or_default(),
-            exempt: plain(self.no_namespace),
-            rules: Rules { allow: plain(self.allow), deny: plain(self.deny) },
+            exempt: unwrap_texts(self.no_namespace),
+            rules: Rules { allow: unwrap_texts(self.allow), deny: unwrap_texts(self.deny) },
         };
         check_rules(&view, &link).map_err(SettingsError::Useless)?;
         let name = self.name.map(|Text(name)| name).unwrap_or_default();
         let patience = self.patience.map_or(DEFAULT_RECONNECT_TIMEOUT, |Seconds(patience)| patience);
-        Ok(Options { domain_id, name, view, topics: plain(self.topic), patience, link, dds, supervisor: None })
+        Ok(Options { domain_id, name, view, topics: unwrap_texts(self.topic), patience, link, dds, supervisor: None })
     }
 
     fn link(&self) -> Result<LinkOptions, SettingsError> {
@@ -315,7 +319,8 @@ impl Settings {
             (Some(authority), Some(certificate), Some(key)) => Some(TlsOptions { authority, certificate, key }),
             _ => return Err(SettingsError::Tls),
         };
-        let distinct = |endpoints: &Vec<Text<Address>>| Vec::from_iter(BTreeSet::from_iter(plain(endpoints.clone())));
+        let distinct =
+            |endpoints: &Vec<Text<Address>>| Vec::from_iter(BTreeSet::from_iter(unwrap_texts(endpoints.clone())));
         let (mut listen, connect) = (distinct(&self.listen), distinct(&self.connect));
         if listen.is_empty() && connect.is_empty() {
             listen.extend(LOOPBACK.parse::<Address>());
@@ -345,16 +350,15 @@ fn first_given<const N: usize>(fields: [&str; N], given: [bool; N]) -> Option<St
     fields.iter().zip(given).find(|(_, is_given)| *is_given).map(|(field, _)| field.replace('_', "-"))
 }
 
-fn plain<T>(texts: Vec<Text<T>>) -> Vec<T> {
+fn unwrap_texts<T>(texts: Vec<Text<T>>) -> Vec<T> {
     texts.into_iter().map(|Text(value)| value).collect()
 }
 
 /// Refuses rules that the bridge could not enforce, or that would have no effect.
 fn check_rules(View { namespace, exempt, rules, .. }: &View, link: &LinkOptions) -> Result<(), String> {
     let of_peer = rules.allow.iter().chain(&rules.deny).find(|rule| rule.has_peer());
-    if let (Some(rule), Some(open)) =
-        (of_peer, link.listen.iter().chain(&link.connect).find(|endpoint| !endpoint.is_tls))
-    {
+    let unencrypted = link.listen.iter().chain(&link.connect).find(|endpoint| !endpoint.is_tls);
+    if let (Some(rule), Some(open)) = (of_peer, unencrypted) {
         return Err(format!("'{rule}' names a certificate, but peers at {open} show none: use only tls/ addresses"));
     }
     if let Some(rule) = exempt.iter().find(|rule| !rule.is_plain()) {
@@ -362,9 +366,9 @@ fn check_rules(View { namespace, exempt, rules, .. }: &View, link: &LinkOptions)
             "--no-namespace {rule} cannot be used: name a topic, a service or an action, and nothing else"
         ));
     }
-    match exempt.first().filter(|_| namespace.as_str().is_none()) {
-        Some(rule) => Err(format!("--no-namespace {rule} has no effect: give --namespace, too")),
-        None => Ok(()),
+    match (exempt.first(), namespace.as_str()) {
+        (Some(rule), None) => Err(format!("--no-namespace {rule} has no effect: give --namespace, too")),
+        _ => Ok(()),
     }
 }
 

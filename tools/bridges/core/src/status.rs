@@ -60,7 +60,7 @@ pub struct LinkStatus {
     /// How far the peer's clock is ahead of this computer's clock, to within half the round trip. `None`: the peer is
     /// not a bridge.
     pub clock_ahead_seconds: Option<f64>,
-    /// The measured rate and round trip of the link, while messages wait for it.
+    /// The measured rate and round-trip latency, while the link is the bottleneck.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<String>,
     /// For how many whole seconds the peer has not answered.
@@ -78,12 +78,8 @@ impl std::fmt::Display for LinkStatus {
         let clock = self.clock_ahead_seconds.zip(self.round_trip_seconds);
         let clock = clock.map(|(ahead, trip)| format!(", its clock {ahead:+.3} ± {:.3} s", trip / 2.0));
         let udp = self.datagrams.then(|| ", also over UDP".to_owned());
-        write!(
-            f,
-            "connected with {}{}",
-            self.address,
-            String::from_iter([name, trip, clock, udp].into_iter().flatten())
-        )
+        let details = String::from_iter([name, trip, clock, udp].into_iter().flatten());
+        write!(f, "connected with {}{details}", self.address)
     }
 }
 
@@ -95,7 +91,7 @@ pub struct DdsStatus {
     pub domain: usize,
     /// Another bridge connects the same two domains, and this one waits for it to end.
     pub standby: bool,
-    /// The bridge runs with `--humble`, or acts so since it has met a node of ROS 2 Humble.
+    /// The bridge runs with `--humble`, or has switched to that mode because it has met a node of ROS 2 Humble.
     pub humble: bool,
     /// How many other DDS participants the bridge sees. A ROS process has one participant.
     pub participants: usize,
@@ -209,7 +205,7 @@ impl Status {
         self.dds.as_ref().map_or(!self.links.is_empty(), |dds| dds.participants > 0)
     }
 
-    /// For how many seconds the status has not been renewed, if that is too long.
+    /// The age of the status in seconds, if it is outdated.
     pub fn silence(&self) -> Option<f64> {
         Some(wall() - self.time).filter(|silence| *silence >= OUTDATED_AFTER_SECONDS)
     }
@@ -305,7 +301,7 @@ impl StatusWriter {
     }
 }
 
-/// Each node has seven services, which would bury the topics.
+/// Lists the topics first. Each node has seven services, which would otherwise bury them.
 fn topics_first(refused: &BTreeSet<Refusal>) -> impl Iterator<Item = &Refusal> {
     let (topics, others): (Vec<_>, Vec<_>) = refused.iter().partition(|refusal| refusal.name.starts_with("topic:"));
     topics.into_iter().chain(others)

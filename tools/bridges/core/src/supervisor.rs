@@ -1,7 +1,7 @@
 //! Runs the bridge in a second process, the worker, and replaces a worker that crashes or makes no progress.
 //!
-//! The worker writes a byte to its standard output each second. The kernel kills it when the supervisor ends. A new worker
-//! continues as after a kill.
+//! The worker writes a byte (a *beat*) to its standard output each second. Without beats, the supervisor decides by the
+//! worker's CPU time whether it hangs or is only slow. The kernel kills the worker when the supervisor exits.
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::{getppid, Pid};
@@ -24,10 +24,10 @@ const HEAPS_VAR: &str = "MALLOC_ARENA_MAX";
 /// the worker.
 const POLL: Duration = Duration::from_secs(1);
 
-/// A worker is replaced after so many waits without progress in which it used almost no CPU time, and wanted none.
+/// A worker is replaced after this many waits without a beat in which it was neither using nor waiting for a CPU.
 const MAX_IDLE_WAITS: u32 = 6;
 
-/// The length of a wait in ticks of 10 ms.
+/// The length of a wait in the kernel's ticks of CPU time, which have 10 ms.
 const POLL_TICKS: u64 = 100;
 
 /// A busy worker is replaced after this many ticks without progress. Reading a large graph or resolving a host name can
@@ -37,7 +37,7 @@ const BUSY_TICKS: u64 = 45 * POLL_TICKS;
 /// A worker that uses at most this many ticks of CPU time during one wait counts as idle.
 const IDLE_TICKS: u64 = 3;
 
-/// A worker that is asked to end is killed after so many waits.
+/// A worker that was asked to exit is killed after this many waits.
 const MAX_SHUTDOWN_WAITS: u32 = 6;
 
 /// The shortest pause before a new worker starts.
@@ -62,7 +62,7 @@ pub fn join() -> io::Result<Option<u32>> {
     Ok(Some(supervisor))
 }
 
-/// A worker reports that it makes progress.
+/// Tells the supervisor that this worker makes progress.
 pub fn beat() {
     let mut out = io::stdout().lock();
     // The write fails only if the supervisor has ended, and then the kernel is about to kill this worker.
@@ -94,8 +94,8 @@ enum Event {
 struct End {
     status: ExitStatus,
     has_worked: bool,
-    was_asked: bool,
-    /// After so many seconds without progress, the supervisor has killed it.
+    was_asked_to_exit: bool,
+    /// For how many seconds the worker had made no progress when the supervisor killed it.
     hung_for: Option<u32>,
 }
 
@@ -122,12 +122,12 @@ pub fn supervise() -> io::Result<u8> {
         let end = watch(start(&program, sender.clone())?, &events)?;
         has_worked |= end.has_worked;
         match end {
-            End { was_asked: true, .. } => return Ok(0),
+            End { was_asked_to_exit: true, .. } => return Ok(0),
             End { status, .. } if status.success() => {
                 log::info!("the bridge ends, because its worker process has got a signal");
                 return Ok(0);
             }
-            // The first worker has reported what is wrong with the settings.
+            // The first worker has rejected the settings and printed why, so a restart would not help.
             End { status, .. } if !has_worked && status.code() == Some(2) => return Ok(2),
             End { hung_for: Some(seconds), .. } => {
                 log::warn!("the bridge has made no progress for {seconds} s, and starts again")
@@ -180,12 +180,15 @@ impl Stall {
 
     /// A worker that has not reported progress yet may be idle, because it waits for the network.
     fn is_too_long(&self, has_worked: bool) -> bool {
-        self.ticks >= BUSY_TICKS || has_worked && self.idle_waits >= MAX_IDLE_WAITS
+        self.ticks >= BUSY_TICKS || (has_worked && self.idle_waits >= MAX_IDLE_WAITS)
     }
 }
 
 fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
-    let (mut has_worked, mut hung_for, mut ending) = (false, None, None);
+    let mut has_worked = false;
+    let mut hung_for = None;
+    // How many waits have passed since the worker was asked to exit.
+    let mut shutdown_waits = None;
     let mut stall = Stall::default();
     let mut ticks = 0;
     loop {
@@ -195,25 +198,25 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
                 stall = Stall::default();
             }
             Ok(Event::Signal) => {
-                ending.get_or_insert(0);
+                shutdown_waits.get_or_insert(0);
                 kill(Pid::from_raw(worker.id() as i32), Signal::SIGTERM)?;
             }
             Ok(Event::Ended) | Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
                 let before = std::mem::replace(&mut ticks, cpu_ticks(worker.id()).unwrap_or(0));
                 stall.add_wait(ticks.saturating_sub(before), wants_cpu(worker.id()));
-                ending = ending.map(|waits| waits + 1);
-                if ending == Some(MAX_SHUTDOWN_WAITS) {
+                shutdown_waits = shutdown_waits.map(|waits| waits + 1);
+                if shutdown_waits == Some(MAX_SHUTDOWN_WAITS) {
                     log::warn!("the bridge does not end, and is killed");
                 }
-                if stall.is_too_long(has_worked) || ending >= Some(MAX_SHUTDOWN_WAITS) {
+                if stall.is_too_long(has_worked) || shutdown_waits >= Some(MAX_SHUTDOWN_WAITS) {
                     hung_for.get_or_insert(stall.waits);
                     worker.kill()?;
                 }
             }
         }
     }
-    Ok(End { status: worker.wait()?, has_worked, was_asked: ending.is_some(), hung_for })
+    Ok(End { status: worker.wait()?, has_worked, was_asked_to_exit: shutdown_waits.is_some(), hung_for })
 }
 
 /// The CPU time of a process.

@@ -40,7 +40,8 @@ impl Sub for Time {
 
 /// Converts a duration of a QoS profile. `None`: the duration is infinite.
 pub fn span(nanoseconds: i64) -> Option<Duration> {
-    u64::try_from(nanoseconds).ok().filter(|_| nanoseconds != shoal_rmw::Qos::INFINITE).map(Duration::from_nanos)
+    let is_finite = nanoseconds != shoal_rmw::Qos::INFINITE;
+    is_finite.then_some(Duration::from_nanos(nanoseconds.try_into().ok()?))
 }
 
 /// The smallest value that is not `None`.

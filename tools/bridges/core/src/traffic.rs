@@ -16,8 +16,7 @@ pub struct Traffic {
     pub bytes: u64,
     /// The number of messages that were published but did not cross.
     pub dropped: u64,
-    /// How many of the `messages` one reliable reader may have lost, at most: newer ones have replaced them before it
-    /// acknowledged them.
+    /// An upper bound of the `messages` that one reliable reader has lost, because they were replaced unacknowledged.
     #[serde(default)]
     pub unknown: u64,
 }

@@ -7,15 +7,15 @@ use crate::time::Time;
 use std::time::Duration;
 
 /// Two clocks are assumed to drift apart by at most one part in this many.
-const DRIFT: u64 = 10_000;
+const DRIFT_DIVISOR: u64 = 10_000;
 
-/// If all messages have the same delay for this long, the sender's clock was set back. After an outage, in contrast,
-/// each message has less delay than the previous one.
-const CLOCK_WAS_SET: Duration = Duration::from_secs(10);
+/// If all messages are equally late for this long, the sender's clock must have been set back. After an outage, in
+/// contrast, each message is less late than the previous one.
+const CLOCK_STEP_TIME: Duration = Duration::from_secs(10);
 
-/// If the first messages of a publisher all have the same delay for this many times their age limit, the sender's clock
-/// is behind. That time is at least a second, and at most [`CLOCK_WAS_SET`].
-const CLOCK_IS_BEHIND: u32 = 5;
+/// If a publisher's first messages are equally late for this many times `max_age`, the sender's clock must be behind.
+/// That time is at least a second, and at most [`CLOCK_STEP_TIME`].
+const CLOCK_OFFSET_FACTOR: u32 = 5;
 
 /// At least this many equally late messages are needed to conclude that the sender's clock was set back.
 const MIN_LATE_MESSAGES: u32 = 3;
@@ -23,7 +23,7 @@ const MIN_LATE_MESSAGES: u32 = 3;
 /// Tracks the transit times of one publisher's messages.
 #[derive(Default)]
 pub struct Transit {
-    least: Option<i128>,
+    min_transit: Option<i128>,
     last: Time,
     /// Set while the messages are late: since when, with which transit time, and how many messages.
     late: Option<(Time, i128, u32)>,
@@ -34,26 +34,28 @@ fn transit(now: Time, source_timestamp: i64) -> i128 {
 }
 
 impl Transit {
-    /// Whether a live message that arrives now has waited for longer than `max_age`.
+    /// Whether a new message was delayed by more than `max_age`. The baseline rises slowly, to allow for clock drift.
     pub fn is_too_late(&mut self, now: Time, source_timestamp: i64, max_age: Duration) -> bool {
         let transit = transit(now, source_timestamp);
-        let drift = i128::from(now.0.saturating_sub(std::mem::replace(&mut self.last, now).0) / DRIFT);
-        let least = self.least.map_or(transit, |least| transit.min(least + drift));
-        let was_set = self.is_steady(now, transit, max_age, CLOCK_WAS_SET);
-        if was_set || transit.abs_diff(least) <= max_age.as_nanos() {
+        let drift = i128::from(now.0.saturating_sub(self.last.0) / DRIFT_DIVISOR);
+        self.last = now;
+        let min_transit = self.min_transit.map_or(transit, |min_transit| transit.min(min_transit + drift));
+        let was_set = self.is_steady(now, transit, max_age, CLOCK_STEP_TIME);
+        if was_set || transit.abs_diff(min_transit) <= max_age.as_nanos() {
             self.late = None;
         }
-        self.least = Some(if was_set { transit } else { least });
+        self.min_transit = Some(if was_set { transit } else { min_transit });
         self.late.is_some()
     }
 
-    /// As [`is_too_late`](Self::is_too_late), which lets a publisher's first message pass because there is nothing to
-    /// compare it with. This method compares the first messages with this computer's `wall` clock instead, as DDS does,
-    /// until one is fresh or their steady delay shows that the sender's clock is behind.
+    /// Like [`is_too_late`](Self::is_too_late), but also judges a publisher's first messages, for which there is no
+    /// baseline. It compares them with this computer's `wall` clock, as DDS does, until one is fresh or their steady
+    /// delay shows that the sender's clock is behind.
     pub fn may_be_too_late(&mut self, now: Time, wall: f64, source_timestamp: i64, max_age: Duration) -> bool {
-        if self.least.is_none() && self.is_old(now, wall, source_timestamp, max_age) {
-            let enough = max_age.saturating_mul(CLOCK_IS_BEHIND).clamp(Duration::from_secs(1), CLOCK_WAS_SET);
-            if !self.is_steady(now, transit(now, source_timestamp), max_age, enough) {
+        if self.min_transit.is_none() && self.is_old(now, wall, source_timestamp, max_age) {
+            let min_duration =
+                max_age.saturating_mul(CLOCK_OFFSET_FACTOR).clamp(Duration::from_secs(1), CLOCK_STEP_TIME);
+            if !self.is_steady(now, transit(now, source_timestamp), max_age, min_duration) {
                 return true;
             }
         }
@@ -63,19 +65,19 @@ impl Transit {
     /// Whether a message is older than `max_age`, compared with the live messages so far, or else with the `wall` clock.
     /// This records nothing, so it suits latched messages.
     pub fn is_old(&self, now: Time, wall: f64, source_timestamp: i64, max_age: Duration) -> bool {
-        let age = match self.least {
-            Some(least) => (transit(now, source_timestamp) - least) as f64 / 1e9,
+        let age = match self.min_transit {
+            Some(min_transit) => (transit(now, source_timestamp) - min_transit) as f64 / 1e9,
             None => wall - source_timestamp as f64 / 1e9,
         };
         age > max_age.as_secs_f64()
     }
 
-    /// Records a message as late. Returns true if the late messages have had this transit time for longer than `enough`.
-    fn is_steady(&mut self, now: Time, transit: i128, max_age: Duration, enough: Duration) -> bool {
+    /// Records a late message. Returns true if late messages have had this transit time for over `min_duration`.
+    fn is_steady(&mut self, now: Time, transit: i128, max_age: Duration, min_duration: Duration) -> bool {
         let alike = self.late.filter(|(_, first, _)| transit.abs_diff(*first) <= max_age.as_nanos());
         let (since, first, count) = alike.unwrap_or((now, transit, 0));
         self.late = Some((since, first, count.saturating_add(1)));
-        now - since > enough && count >= MIN_LATE_MESSAGES
+        now - since > min_duration && count >= MIN_LATE_MESSAGES
     }
 }
 

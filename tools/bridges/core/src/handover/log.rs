@@ -1,8 +1,8 @@
-//! The newest messages of one remote publisher, as the two bridges of a domain have published them.
+//! The log of one remote publisher's newest messages, by which the Zenoh and DDS bridges of a domain avoid duplicates.
 //!
 //! The bridges number a publisher's messages differently, but both know a message's source timestamp. The bridge that
-//! gets a message first gives it a name: its own origin and sequence number. The other one publishes its copy under
-//! that name, so each subscription takes only one of them.
+//! gets a message first *names* it: it logs its own stream ID (origin) and sequence number. The other bridge publishes
+//! its copy under the same name, and each subscription skips the second copy. A message is either history or *live*.
 
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
@@ -16,11 +16,11 @@ pub const ZENOH_DELAY_TIMEOUT: Duration = Duration::from_millis(300);
 /// How many messages a log remembers.
 pub(super) const CAPACITY: usize = 160;
 
-/// A bridge counts as active for this long after it has named a message. An older log may be that of a publisher whose
-/// clock was ahead of its successor's.
+/// A bridge counts as active for this long after it has named a message. Older entries are not compared by timestamp,
+/// because the publisher may have restarted since, with a clock that is further behind.
 const ACTIVE_FOR: Duration = Duration::from_secs(5);
 
-/// The numbers of outdated copies lie in a range of this size before the number of the next named message.
+/// An overtaken message gets a number in a range of this size before the number of the message that overtook it.
 const OUTDATED_NUMBERS: u32 = 1 << 30;
 
 /// A kind of bridge.
@@ -62,7 +62,7 @@ struct Named {
 struct Progress {
     /// How many messages the other bridge has named or counted as lost that this bridge has not reached yet.
     behind: u64,
-    /// When the other bridge has named the first message since this one has last got any.
+    /// Since when only the other bridge has received messages.
     silent_since: Option<Time>,
     named_at: Option<Time>,
 }
@@ -92,21 +92,21 @@ impl Log {
         // With a coarse clock, two live messages of one bridge may have the same timestamp.
         let is_same_message = |named: &&Named| {
             let has_same_name = named.origin == origin && named.sequence == sequence;
-            let is_copy = named.bridge != own || is_history && named.origin != origin;
+            let is_copy = named.bridge != own || (is_history && named.origin != origin);
             named.timestamp == timestamp && (has_same_name || is_copy)
         };
         if let Some(named) = self.messages.iter().rev().find(is_same_message).copied() {
             let behind = &mut self.progress[own as usize].behind;
             *behind = behind.saturating_sub((named.bridge != own).into());
-            // A volatile subscription has got the other bridge's message, or has started after it.
-            let is_history = is_history || named.bridge != own && !named.is_history;
+            // If the other bridge published it as live, each volatile subscription has it or started later.
+            let is_history = is_history || (named.bridge != own && !named.is_history);
             return Verdict::Publish(Relayed { origin: named.origin, sequence: named.sequence, is_history, ..message });
         }
         if let Some(next) = self.overtaken_by(now, own, message, age) {
             if !is_history && self.discount_losses(own, 1, timestamp) == 0 {
                 return Verdict::Lost;
             }
-            // Only a late joiner takes this copy.
+            // With a number below that of `next`, this copy is skipped by all subscriptions except a late joiner.
             let sequence = next.sequence.wrapping_sub(OUTDATED_NUMBERS).wrapping_add(sequence % OUTDATED_NUMBERS);
             return Verdict::Publish(Relayed { origin: next.origin, sequence, is_history: true, ..message });
         }
@@ -131,8 +131,10 @@ impl Log {
         let timestamp = message.source_timestamp;
         let is_stale = !message.is_history && age > ZENOH_DELAY_TIMEOUT;
         let is_behind = is_stale || self.last_timestamp(own.other()) > Some(timestamp);
-        let is_ahead = is_behind && self.is_active(now - age, own.other());
-        self.named_by(own.other()).find(|named| is_ahead && named.timestamp > timestamp)
+        if !is_behind || !self.is_active(now - age, own.other()) {
+            return None;
+        }
+        self.named_by(own.other()).find(|named| named.timestamp > timestamp)
     }
 
     /// The bridge `own` has missed `count` messages before this timestamp. Returns how many of them the other bridge has
@@ -162,8 +164,8 @@ impl Log {
         self.progress[bridge as usize].named_at.is_some_and(|at| now - at < ACTIVE_FOR)
     }
 
-    /// `None` also if the node has several publishers of the topic, whose messages have no common order. Their origins
-    /// alternate. One publisher has a new origin each time that DDS begins to carry it.
+    /// The timestamp of the bridge's last message. `None` also if origins alternate: the node then has several
+    /// publishers of the topic, with no common order. One publisher gets a new origin at each takeover by DDS.
     fn last_timestamp(&self, bridge: BridgeKind) -> Option<i64> {
         let mut origins: Vec<u32> = self.named_by(bridge).map(|named| named.origin).collect();
         origins.dedup();

@@ -2,8 +2,8 @@
 //!
 //! The file is a hash table of pages. A page has the publisher's key, the time of its last use, and the log. A bridge
 //! locks the file, reads a page, and replaces it with one write. So a bridge that is killed leaves the old page or the
-//! new one, and the kernel releases its lock. A bridge records a message before it publishes. If it dies in between, volatile
-//! subscriptions miss that message. The bridge that takes over warns that messages may be lost.
+//! new one, and the kernel releases its lock. A bridge records a message before it publishes it. If it dies in between,
+//! volatile subscriptions miss that message. The bridge that takes over warns that messages may be lost.
 
 use super::log::Log;
 use crate::files;
@@ -19,7 +19,7 @@ const PAGE: usize = 4096;
 const PAGES: u64 = 1024;
 const HEADER: usize = 16;
 
-/// A key uses one of so many pages. If other keys have them all, it replaces the one that was unused longest.
+/// Linear probing tries this many pages. If other keys occupy them all, the least recently used one is replaced.
 const PROBES: u64 = 16;
 
 /// A bridge waits this long for the lock of the other bridge, which may be stopped. Without the lock, a message may
@@ -29,8 +29,8 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_micros(50);
 
 pub(super) struct Logs {
     file: File,
-    /// The file's lock does not exclude the threads of one process. The value is true if the last wait for that lock
-    /// has failed.
+    /// Excludes the threads of this process, which the file lock does not. The value is true if the last wait for the
+    /// file lock timed out. The next attempt then does not wait.
     threads: Mutex<bool>,
     has_warned: AtomicBool,
 }

@@ -75,7 +75,7 @@ pub struct Handover {
     logs: Option<Arc<Logs>>,
     /// The index and the ID of the context of each bridge of the other kind.
     others: Vec<(u16, u64)>,
-    /// Until when a message may also come through a bridge of the other kind, or may have come through it.
+    /// Until when messages may have duplicates from a bridge of the other kind. `u64::MAX` while such a bridge runs.
     shared_until: Arc<AtomicU64>,
     announced: Option<BTreeSet<u64>>,
 }
@@ -95,8 +95,8 @@ impl Handover {
 
     /// Finds the bridges of the other kind in the graph.
     pub fn follow(&mut self, entries: &[Detail]) {
-        let is_other =
-            |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != (self.own == BridgeKind::Zenoh);
+        let is_zenoh = self.own == BridgeKind::Zenoh;
+        let is_other = |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != is_zenoh;
         self.others = entries.iter().filter(is_other).map(|node| (node.ctx, node.ctx_id)).collect();
         if self.has_others() {
             self.shared_until.store(u64::MAX, Ordering::Relaxed);
@@ -119,8 +119,8 @@ impl Handover {
         }
     }
 
-    /// `None` stands for a bridge that runs without a note. The note of one that has ended may be gone before the next
-    /// [`follow`](Self::follow).
+    /// What each bridge of the other kind has announced. `None`: it runs, but has no note. A bridge that has exited
+    /// since the last [`follow`](Self::follow) yields an empty list.
     fn notes_of_others(&self) -> impl Iterator<Item = Option<Vec<u64>>> + '_ {
         self.others.iter().map(|&(index, id)| match read_note(self.context.dir(), id, self.own.other().note()) {
             Some(note) => Some(files::words(&note).collect()),
@@ -137,8 +137,8 @@ impl Handover {
     /// What the Zenoh bridges have [announced](Self::announce). `None`: it is unknown what they deliver, because one of
     /// them is of an earlier release, or the logs have no file.
     pub fn silent_sites(&self) -> Option<HashSet<Site>> {
-        let notes: Vec<_> = self.notes_of_others().collect::<Option<_>>().filter(|_| self.logs.is_some())?;
-        Some(notes.into_iter().flatten().map(|site| site & SITE_BITS).collect())
+        let notes: Vec<_> = self.notes_of_others().collect::<Option<_>>()?;
+        self.logs.is_some().then(|| notes.into_iter().flatten().map(|site| site & SITE_BITS).collect())
     }
 
     /// Keeps the source timestamps of those messages of a publisher that the other bridge has not reached yet.
@@ -175,17 +175,18 @@ impl MessageNames {
         now().0 < self.shared_until.load(Ordering::Relaxed)
     }
 
-    /// Returns how to publish a message of this topic that is at least `age` old. `None`: the message is lost, because
-    /// the other bridge has published a newer one.
+    /// Returns the origin and sequence number under which to publish a message that is at least `age` old. `None`: the
+    /// message is lost, because the other bridge has published a newer one.
     pub fn name(&mut self, now: Time, topic: &str, message: Relayed, age: Duration) -> Option<Relayed> {
-        // A history is needed even if the other bridge starts later.
+        // Latched messages are always logged, because the other bridge may start later and receive the same history.
         if !self.is_latched && !self.is_shared() {
             return Some(message);
         }
         match self.logs.change(now, self.publisher, |log| log.name(now, self.own, message, age)) {
             Verdict::Publish(named) => Some(named),
             Verdict::PublishAgain(named) => {
-                if self.is_shared() && !std::mem::replace(&mut self.has_warned, true) {
+                if self.is_shared() && !self.has_warned {
+                    self.has_warned = true;
                     let text = format!("the history before its newest {CAPACITY} messages may arrive a second time");
                     crate::losses::warn(now, topic, &format!("it has moved between Zenoh and DDS, and {text}"));
                 }

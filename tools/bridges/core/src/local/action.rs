@@ -1,6 +1,7 @@
 //! How a bridge continues a call that may have been executed, and whose response is lost.
 //!
-//! In general it cannot. But the three services of an action begin with the same fields for each type of action.
+//! In general it cannot, because a second execution might do harm. But the requests and responses of an action's three
+//! services begin with the same fields for every action type, so the bridge can read and build them.
 
 use crate::endpoint::HEADER;
 use shoal_rmw::action_names::{self, CANCEL_GOAL, GET_RESULT, SEND_GOAL};
@@ -13,7 +14,7 @@ const STAMP: usize = 8;
 pub enum Recovery {
     /// Send the request again. It asks for a result, or cancels one goal.
     Repeat,
-    /// Answer with [`presume_accepted`]. A server rejects a goal that it gets twice, or runs it twice, or fails.
+    /// Answer with [`presume_accepted`]. A goal cannot be resent: the server might reject it, run it twice, or fail.
     Accept,
     /// The call gets no response.
     GiveUp,
@@ -36,7 +37,7 @@ impl Recovery {
     }
 }
 
-/// Any other cancel could hit a goal that has begun since.
+/// Whether the request names one goal and no time. Repeating any other cancel could hit a goal that has begun since.
 fn cancels_one_goal(request: &[u8]) -> bool {
     let fields = request.get(HEADER..HEADER + GOAL_ID + STAMP).map(|fields| fields.split_at(GOAL_ID));
     fields.is_some_and(|(id, stamp)| id != [0; GOAL_ID] && stamp == [0; STAMP])

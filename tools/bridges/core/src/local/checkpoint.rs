@@ -1,9 +1,9 @@
-//! The open calls of a bridge, as a file in the domain's folder from which the next bridge continues them.
+//! The open calls of a bridge, as a file in the domain's folder from which a restarted bridge continues them.
 //!
-//! The file is replaced atomically, right after requests were taken and sent. A client keeps its last request, so the
-//! next bridge reads that again, and takes the requests that the file does not know. If the numbers show that the
-//! client no longer has one of them, the next bridge logs that. It removes the file when it has taken everything
-//! over, or when the requests are too old.
+//! The file is replaced atomically, right after requests were taken and sent. A crash in between leaves a gap. But a
+//! client keeps its last request in its ring, so the next bridge reads that again and forwards it unless the file lists
+//! it. Any earlier request in the gap is logged as lost. The next bridge removes the file when it has taken everything
+//! over, or when the requests are too old. A *group* is the remote services that share one name.
 
 use super::services::Call;
 use crate::files::{self, LeftFile};
@@ -23,7 +23,7 @@ pub(super) fn group_id(key: &str) -> u64 {
     xxh3_64(key.as_bytes())
 }
 
-/// Marks a call as one that an earlier bridge may have sent, as early as the client has.
+/// Marks a call as possibly sent by an earlier bridge, and dates it back to the time at which the client sent it.
 pub(super) fn inherit(now: Time, call: Call) -> Call {
     let age = timestamp().saturating_sub(call.info.source_timestamp);
     let sent = now - Duration::from_nanos(age.try_into().unwrap_or(0));
@@ -49,8 +49,8 @@ pub(super) struct ResumePoint<'a> {
 }
 
 impl ResumePoint<'_> {
-    /// Keeps those of the requests that the clients still have which that bridge has not recorded. Logs the ones that
-    /// are missing before them.
+    /// Keeps only the `calls` that the earlier bridge should have taken, but has not recorded. Warns if the sequence
+    /// numbers show that further requests before them are gone.
     pub(super) fn keep_unknown(&self, calls: &mut Vec<Call>, service: &str) {
         let mut clients = HashSet::new();
         calls.retain(|Call { info, .. }| {
@@ -74,7 +74,7 @@ impl ResumePoint<'_> {
 pub(super) struct Progress {
     /// For each [group](group_id) of remote services: since when clients could call it, as a [`timestamp`].
     pub(super) offered: HashMap<u64, i64>,
-    /// The bridge may have offered further groups since this time.
+    /// The bridge was adding proxies since this time, so it may have offered groups that `offered` lacks.
     pub(super) adding_since: Option<i64>,
     /// The number of the last request that was taken of each client.
     pub(super) taken: HashMap<Gid, i64>,
@@ -111,7 +111,7 @@ pub(super) fn write<'a>(
     files::save(context, name, &(progress, open))
 }
 
-/// What a bridge that has ended has left to this one.
+/// The contents of the file of a bridge that no longer runs.
 struct Checkpoint {
     /// When the bridge last wrote its file.
     written: Time,
@@ -164,7 +164,7 @@ impl Checkpoints {
         taken
     }
 
-    /// Takes a group of services over. `None`: no earlier bridge has offered the group.
+    /// Takes a group over, with the earliest offer and the newest progress. `None`: no earlier bridge offered it.
     pub(super) fn take_group(&mut self, key: &str) -> Option<ResumePoint<'_>> {
         let group = group_id(key);
         let offering = self.0.values_mut().filter_map(|checkpoint| {

@@ -1,4 +1,5 @@
-//! Reads the stream of a local publisher in order. The messages stay in the publisher's ring, so a cursor can go back.
+//! Reads the stream of a local publisher in order, and skips the messages that the [`Limits`] exclude. The messages
+//! stay in the publisher's ring, so a cursor can go back.
 
 use super::stream::Stream;
 use shoal_rmw::tools::Peeked;
@@ -10,7 +11,7 @@ use std::time::Duration;
 pub struct Limits {
     /// Only this many of the newest messages cross. `None`: all messages that the publisher still has cross.
     pub newest: Option<u64>,
-    /// How many messages the subscription with the least depth wants, if it shares them with a deeper one.
+    /// The smallest depth among the subscriptions, if they differ in depth.
     pub shallowest: Option<u64>,
     /// A message that is at most this old crosses even if it is not among the `newest`, so that a burst is complete.
     pub burst: Option<Duration>,
@@ -22,7 +23,7 @@ pub struct Limits {
     pub needs_ages: bool,
 }
 
-/// An event in a stream that is no message.
+/// An event in a stream that is not a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// The publisher has ended a day.
@@ -35,16 +36,16 @@ pub enum End {
     Left,
 }
 
-/// A place in the stream of a publisher.
+/// A position in the stream of a publisher.
 #[derive(Default)]
 pub struct Cursor {
-    /// The last message that was read or left out.
+    /// The last message that was read or skipped.
     pub sequence: u64,
     /// How many ends of days were read.
     pub days: u64,
     /// Messages up to this one are history: they were published before the subscription joined.
     pub bound: u64,
-    /// How many messages after `bound` were left out since the caller last took this count.
+    /// How many messages after `bound` were skipped since the caller last reset this count.
     pub dropped: u64,
     /// How many messages of each key the history has. 0: the history is not read by key.
     key_history: u64,
@@ -69,7 +70,7 @@ impl Cursor {
     }
 
     /// Makes the current position the end of the history, and goes back far enough to read the `history` newest
-    /// messages up to `head`. With `is_keyed`, that is so many messages of each key.
+    /// messages up to `head`. With `is_keyed`, `history` counts for each key, so the cursor goes back to the start.
     pub fn add_history(&mut self, head: u64, history: u64, is_keyed: bool) {
         self.bound = self.sequence;
         self.sequence = self.sequence.min(head.saturating_sub(history));
@@ -85,7 +86,7 @@ impl Cursor {
         self.sequence = self.sequence.max(self.bound);
     }
 
-    /// Leaves out all messages up to `head` except the history. See [`add_history`](Self::add_history).
+    /// Skips all messages up to `head` except the history. See [`add_history`](Self::add_history).
     pub fn drop_to_history(&mut self, head: u64, history: u64, is_keyed: bool) {
         if is_keyed && history > 0 {
             self.key_history = history;
@@ -100,7 +101,7 @@ impl Cursor {
         self.sequence = self.sequence.saturating_sub(1);
     }
 
-    /// Leaves out the messages up to this one.
+    /// Skips the messages up to `sequence`, and counts those that are not history as dropped.
     pub fn drop_to(&mut self, sequence: u64) {
         self.dropped += sequence.saturating_sub(self.sequence.max(self.bound));
         self.sequence = self.sequence.max(sequence);
@@ -120,12 +121,14 @@ impl Cursor {
         if self.sequence < stream.head() {
             return None;
         }
-        if let Some(ending) = stream.ending().filter(|_| !self.has_ended) {
-            self.has_ended = true;
-            return Some(match ending {
-                Ending::Finished(_) => End::Finished,
-                Ending::Broken(_) => End::Broken,
-            });
+        if !self.has_ended {
+            if let Some(ending) = stream.ending() {
+                self.has_ended = true;
+                return Some(match ending {
+                    Ending::Finished(_) => End::Finished,
+                    Ending::Broken(_) => End::Broken,
+                });
+            }
         }
         if stream.has_left() && !self.has_left {
             self.has_left = true;
@@ -145,6 +148,7 @@ impl Cursor {
     /// The message cannot be mapped now, or the context was shut down.
     pub fn message(&mut self, stream: &impl Stream, limits: &Limits, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
         let (head, last) = (stream.head(), self.end_of_day(stream));
+        // Messages up to `replaced` are not among the newest, and are skipped unless they belong to a recent burst.
         let mut replaced = limits.newest.map_or(0, |newest| head.saturating_sub(newest).min(last));
         if stream.is_keyed() {
             replaced = self.replaced_by_key(stream, limits, replaced, last)?;
@@ -172,15 +176,19 @@ impl Cursor {
         Ok(None)
     }
 
-    /// Moves past the history that newer messages of the same keys have replaced, up to `last`. Returns how far the
-    /// next messages are beyond `limits` too, which is at most `replaced`.
+    /// Skips the history up to `last` that newer messages with the same keys have replaced. Returns the `replaced` of
+    /// [`message`](Self::message) for a keyed stream, which is at most the given one.
     fn replaced_by_key(&mut self, stream: &impl Stream, limits: &Limits, replaced: u64, last: u64) -> Result<u64> {
         if self.key_history > 0 && self.sequence < self.bound {
             let history = stream.replaced(self.sequence, self.bound, self.key_history)?;
             self.dropped += history.dropped;
             self.sequence = history.last.min(last).max(self.sequence);
         }
-        let Some(newest) = limits.newest.filter(|_| replaced > self.sequence) else { return Ok(0) };
-        Ok(stream.replaced(self.sequence, stream.head(), newest)?.last.min(replaced))
+        match limits.newest {
+            Some(newest) if replaced > self.sequence => {
+                Ok(stream.replaced(self.sequence, stream.head(), newest)?.last.min(replaced))
+            }
+            _ => Ok(0),
+        }
     }
 }

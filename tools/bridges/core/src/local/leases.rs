@@ -29,7 +29,7 @@ struct Lease {
     due: Time,
 }
 
-/// The leases of proxy publishers that the bridge renews, because the network reports no single assertions.
+/// The leases of proxy publishers that the bridge renews periodically, because the network does not report assertions.
 pub struct Leases<Key>(HashMap<Key, Lease>);
 
 impl<Key> Default for Leases<Key> {
@@ -89,8 +89,7 @@ impl Heartbeat {
         self.reported = None;
     }
 
-    /// For a network that can carry an age: how long ago the publisher was alive. `None`: there is nothing to report
-    /// now.
+    /// For a protocol whose heartbeats carry an age: how long ago the publisher was alive. `None`: send nothing now.
     pub fn poll(&mut self, now: Time, stream: &impl Stream) -> Option<Duration> {
         if self.due > now {
             return None;
@@ -107,7 +106,7 @@ impl Heartbeat {
         Some(age.saturating_sub(period))
     }
 
-    /// For a network that can only repeat an assertion: whether a publisher with manual liveliness has asserted it
+    /// For a protocol that can only assert liveliness now: whether a publisher with manual liveliness has asserted it
     /// since the last check. Use either this method or [`poll`](Self::poll).
     pub fn has_asserted(&mut self, now: Time, stream: &impl Stream) -> bool {
         if self.due > now {

@@ -7,11 +7,11 @@ use crate::time::Time;
 use crate::traffic::{Counter, Traffic};
 use shoal_rmw::tools::{PublisherProgress, Relay};
 use shoal_rmw::{Gid, Qos, Result};
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::time::Duration;
 
-/// A message that has waited for longer is kept from the volatile subscriptions that have joined meanwhile. Discovery
-/// itself blurs the start of a subscription by about this time.
+/// A message that has waited longer than this is withheld from the volatile subscriptions that have joined meanwhile.
+/// Shorter waits do not matter, because discovery makes the start of a subscription uncertain by about this time.
 pub const NOTABLE_WAIT: Duration = Duration::from_millis(100);
 
 /// What a bridge logs if it cannot keep such a message from a subscription.
@@ -77,10 +77,10 @@ pub struct Outbound<Id, T> {
     pub relays: Relays<Id>,
     /// By the publishers' GIDs. The caller removes a publisher after it has called [`LocalPublisher::forget`].
     pub publications: BTreeMap<Gid, T>,
-    /// How many messages were dropped unread with their publishers, and how many of them are reported.
+    /// How many messages were lost because their publishers left unread, and how many of them were reported.
     lost: u64,
     reported: u64,
-    /// For each relay, the value of `lost` when it came. Several relays miss the same messages.
+    /// For each relay, the losses before it was added. Relays miss the same messages, so `lost` is their maximum.
     lost_before: BTreeMap<Id, u64>,
     losses: Losses,
 }
@@ -138,8 +138,9 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
             publication.publisher().progress.update(progress);
             for reader in readers.into_iter().chain([reader]) {
                 let join_points = &mut publication.publisher().join_points;
-                if let Some(relay) = self.relays.get(&reader).filter(|_| !join_points.contains_key(&reader)) {
-                    join_points.insert(reader, progress.bound);
+                let Some(relay) = self.relays.get(&reader) else { continue };
+                if let Entry::Vacant(join_point) = join_points.entry(reader) {
+                    join_point.insert(progress.bound);
                     on_match(reader, relay, publication);
                 }
             }
@@ -150,7 +151,8 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
     /// Counts and reports the losses that [`poll`](Self::poll) has found, and returns their number. `topic` is the name
     /// in the domain.
     pub fn report_losses(&mut self, now: Time, topic: &str, counter: &Counter) -> u64 {
-        let lost = self.lost - std::mem::replace(&mut self.reported, self.lost);
+        let lost = self.lost - self.reported;
+        self.reported = self.lost;
         if lost > 0 {
             counter.add(Traffic::dropped(lost));
             self.losses.report(now, topic, lost, "too many of their publishers have ended before the bridge read them");

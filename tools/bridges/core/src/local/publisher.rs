@@ -1,4 +1,7 @@
 //! The proxy of a remote publisher, which publishes its messages in the domain.
+//!
+//! Each message is checked against the peer's quotas. If shared memory or a KEEP_ALL subscription is full, a reliable
+//! or latched message waits in a queue. A message that is given up is added to the subscriptions' lost counts.
 
 use crate::endpoint::{Endpoint, Serialized, HEADER};
 use crate::memory::{history, Account, Room};
@@ -66,7 +69,7 @@ pub struct ProxyPublisher {
     endpoint: Endpoint,
     publisher: Arc<Publisher>,
     account: Account,
-    /// The quota `memory` has cost the history a message.
+    /// The quota `memory` has forced the proxy to keep fewer messages than its QoS asks for.
     is_history_limited: bool,
     gaps: Gaps,
     /// The publisher keeps its messages by key. `None`: no message has come yet.
@@ -143,8 +146,8 @@ impl ProxyPublisher {
         self.account.report(Excess::Message, &self.endpoint.name, length);
     }
 
-    /// Checks a message of `length` bytes against the quotas. `None`: it is refused. The oldest messages of the history
-    /// make room for it, and late joiners count them as lost. Both cases are logged, and recorded for the status.
+    /// Checks a message of `length` bytes against the quotas. `None`: it is refused. If necessary, the oldest history
+    /// is dropped for it, which late joiners count as lost. Both cases are logged, and shown in the status.
     fn admit(&mut self, length: usize) -> Option<Room> {
         let room = match self.account.room_for(length) {
             Ok(room) => room,
@@ -239,6 +242,7 @@ impl ProxyPublisher {
         if message.write(&mut bytes[HEADER..]).is_err() {
             return self.give_up(1, affected);
         }
+        // Keep more than the depth if a filter or a key could make an older message the one that a subscription needs.
         let depth = if self.has_filtered_subscription() { KEEP_ALL_DEPTH } else { self.max_waiting.max(1) };
         let depth = if self.is_keyed() { MAX_KEYS } else { depth as usize };
         let mut replaced = Traffic::default();
@@ -306,7 +310,7 @@ impl ProxyPublisher {
     }
 
     /// Works like [`count_lost`](Self::count_lost) for history, which only transient-local subscriptions get. With
-    /// `counted_ago`, the subscriptions that existed so long ago know of these messages already.
+    /// `counted_ago`, the subscriptions that existed that long ago have already counted these messages.
     pub fn count_lost_history(&mut self, count: u64, counted_ago: Option<Duration>) -> Traffic {
         if count > 0 {
             // This fails only after the bridge has left the domain.

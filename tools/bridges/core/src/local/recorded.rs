@@ -1,4 +1,6 @@
-//! The open calls of local clients, which a bridge records for its successor and takes over from its predecessors.
+//! The open calls of local clients, which a bridge saves in a checkpoint and takes over from earlier bridges.
+//!
+//! This wraps [`ProxyServices`], and schedules a save after each change. A *group* is the remote services of one name.
 
 use super::action;
 use super::checkpoint::{self, group_id, inherit, Checkpoints, Progress};
@@ -12,8 +14,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The checkpoint is written at most this long after a change. Urgent changes wait only so long that writing takes one
-/// part in `SAVE_SHARE` of the bridge's time.
+/// The checkpoint is written at most `SAVE_DELAY` after a change. An urgent change is written sooner, but saving then
+/// takes at most 1/`SAVE_SHARE` of the bridge's time.
 const SAVE_DELAY: Duration = Duration::from_millis(20);
 const SAVE_SHARE: u32 = 4;
 
@@ -24,12 +26,12 @@ pub fn warn_of_no_response(service: &str, reason: &str) {
 
 /// The proxies of the remote services, with their checkpoint. `Id` identifies a remote service.
 pub struct RecordedCalls<Id> {
-    /// For sending and closing calls. Adding and removing proxies, and taking requests, have to be recorded.
+    /// Use this directly only to send and close calls. All other changes need the methods here, which record them.
     pub services: ProxyServices<Id>,
     context: Arc<Context>,
     kind: String,
     name_of: fn(&str) -> String,
-    patience: Duration,
+    takeover_timeout: Duration,
     /// When this bridge started, as a [`timestamp`].
     started: i64,
     progress: Progress,
@@ -42,14 +44,14 @@ pub struct RecordedCalls<Id> {
 
 impl<Id: PartialEq> RecordedCalls<Id> {
     /// Bridges whose [files] are of the same `kind` continue each other's calls, if they reach the services within
-    /// `patience`. `name_of` returns the name of a group for the log.
-    pub fn new(context: Arc<Context>, kind: String, name_of: fn(&str) -> String, patience: Duration) -> Self {
+    /// `takeover_timeout`. `name_of` returns the name of a group for the log.
+    pub fn new(context: Arc<Context>, kind: String, name_of: fn(&str) -> String, takeover_timeout: Duration) -> Self {
         Self {
             services: ProxyServices::default(),
             context,
             kind,
             name_of,
-            patience,
+            takeover_timeout,
             started: timestamp(),
             progress: Progress::default(),
             inherited: Checkpoints::default(),
@@ -70,8 +72,9 @@ impl<Id: PartialEq> RecordedCalls<Id> {
     }
 
     fn expire_inherited(&mut self, now: Time) {
-        for call in self.inherited.expire(&self.context, now - self.patience) {
-            let reason = format!("the bridge has restarted, and has not reached the service in {:?}", self.patience);
+        for call in self.inherited.expire(&self.context, now - self.takeover_timeout) {
+            let reason =
+                format!("the bridge has restarted, and has not reached the service in {:?}", self.takeover_timeout);
             warn_of_no_response(&(self.name_of)(&call.group), &reason);
         }
     }
@@ -108,7 +111,9 @@ impl<Id: PartialEq> RecordedCalls<Id> {
         self.record_change(now);
         let point = self.inherited.take_group(group);
         let may_be_awaited = matches!(action::service_of(group), Some(GET_RESULT | CANCEL_GOAL));
-        if self.services.forwarder(group).is_some() || point.is_none() && !may_be_awaited {
+        // Clients may have earlier requests to pick up, if a previous bridge offered the group or a goal is running.
+        let may_have_earlier = point.is_some() || may_be_awaited;
+        if self.services.forwarder(group).is_some() || !may_have_earlier {
             self.services.add(group, id, node, endpoint, on_request)?;
             self.progress.offered.entry(group_id(group)).or_insert(created);
             return Ok(());
@@ -117,7 +122,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
         let taken: Vec<_> = calls.iter().map(Call::id).collect();
         match &point {
             Some(point) => point.keep_unknown(&mut calls, &(self.name_of)(group)),
-            // A client that has a goal cancels it, or asks for its result, also while the server is out of reach.
+            // Keep repeatable requests since the bridge's start: clients send them while a server is unreachable, too.
             None => calls.retain(|call| {
                 let since = if call.may_repeat() { self.started } else { created };
                 let last = self.progress.taken.get(&call.info.client).copied().unwrap_or(0);
@@ -205,10 +210,13 @@ impl<Id: PartialEq> RecordedCalls<Id> {
 
     fn write(&mut self) {
         let name = files::name(&self.kind, self.context.id());
-        let failure = checkpoint::write(&self.context, &name, &self.progress, self.services.open_calls()).err();
-        if let Some(reason) = failure.as_ref().filter(|_| !self.cannot_save) {
-            log::warn!("cannot record the open calls, so a restart of the bridge would lose them: {reason}");
+        let written = checkpoint::write(&self.context, &name, &self.progress, self.services.open_calls());
+        match &written {
+            Err(reason) if !self.cannot_save => {
+                log::warn!("cannot record the open calls, so a restart of the bridge would lose them: {reason}");
+            }
+            _ => {}
         }
-        self.cannot_save = failure.is_some();
+        self.cannot_save = written.is_err();
     }
 }

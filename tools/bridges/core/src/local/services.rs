@@ -170,7 +170,11 @@ impl<Id: PartialEq> ProxyServices<Id> {
         let Some((group, proxies)) = self.groups.get_key_value(group) else { return Vec::new() };
         let mut calls = Vec::new();
         for (index, (_, service)) in proxies.iter().enumerate() {
-            calls.extend(std::iter::from_fn(|| take(now, group, service)).filter(|_| index == 0));
+            let requests: Vec<_> = std::iter::from_fn(|| take(now, group, service)).collect();
+            // The other proxies have copies of the same requests, which are only drained.
+            if index == 0 {
+                calls = requests;
+            }
         }
         let ids = calls.iter().map(Call::id).collect();
         for call in calls {
@@ -184,8 +188,7 @@ impl<Id: PartialEq> ProxyServices<Id> {
         !self.unsent.is_empty()
     }
 
-    /// Passes each call that waits to be sent to `attempt`, those of one client in order. `attempt` also gets this
-    /// table, which lacks the call meanwhile.
+    /// Passes each unsent call to `attempt`, each client's in order. `attempt` also gets `self`, without that call.
     pub fn send(&mut self, now: Time, mut attempt: impl FnMut(&Self, &Call) -> Attempt) {
         let mut from = (Gid::default(), i64::MIN);
         while let Some(id) = self.unsent.range(from..).next().map(|(id, _)| *id) {
@@ -198,6 +201,7 @@ impl<Id: PartialEq> ProxyServices<Id> {
                 }
                 Attempt::Later => {
                     self.unsent.insert(id, call);
+                    // Skip the remaining calls of this client.
                     from = (id.0, i64::MAX);
                     if id.1 == i64::MAX {
                         return;

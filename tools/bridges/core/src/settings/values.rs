@@ -85,13 +85,10 @@ impl FromStr for Quota {
             bytes(&value.trim().to_ascii_lowercase()).map(|size| size as u64).filter(|size| range.contains(size))
         };
         let quota = match key.trim() {
-            "entities" => value
-                .trim()
-                .parse()
-                .ok()
-                .filter(|count| *count > 0)
-                .map(Self::Entities)
-                .ok_or("give a number, such as entities=5000"),
+            "entities" => match value.trim().parse() {
+                Ok(count @ 1..) => Ok(Self::Entities(count)),
+                _ => Err("give a number, such as entities=5000"),
+            },
             // The token of an ordinary endpoint has about 250 bytes.
             "name" => size(512..=16 << 10).map(|size| Self::Name(size as usize)).ok_or("give bytes from 512 to 16K"),
             "message" => size(1..=2 << 30)
