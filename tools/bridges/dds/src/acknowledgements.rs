@@ -1,6 +1,6 @@
-//! What the acknowledgements of RTPS reveal, and the RMW API does not: which messages a reader has, how many requests a
-//! client has written, which addresses a peer has, and that a peer has forgotten the bridge. The bridge sees them only in
-//! unencrypted UDP datagrams.
+//! Records what RTPS acknowledgements reveal and the RMW API does not: which messages a reader has, how many requests a
+//! client has written, which addresses a peer has, and that a peer has forgotten the bridge. The bridge can read
+//! acknowledgements only in unencrypted UDP datagrams. A peer is a remote participant.
 
 use crate::entity::{Guid, ParticipantId};
 use crate::send_queue::Acknowledgement;
@@ -12,10 +12,10 @@ use std::time::Duration;
 /// The entity ID of the writer through which a participant announces its other writers.
 const PUBLICATIONS_WRITER: [u8; 4] = [0, 0, 3, 0xc2];
 
-/// The network may reorder the acknowledgements of a discovery for this long.
+/// During discovery, the network may reorder acknowledgements by up to this time.
 const REORDERING_TIME: Duration = Duration::from_secs(2);
 
-/// An acknowledgement waits this long for its peer to appear in the graph.
+/// How long an entry is kept that nobody has taken, or whose peer has not appeared in the graph.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Another bridge that has sent nothing for this long is out of reach. It announces itself every three seconds.
@@ -24,7 +24,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(7);
 const MAX_ENTRIES: usize = 1 << 16;
 const MAX_ADDRESSES: usize = 16;
 
-/// What a reader has reported to a writer of the bridge, since the writer last asked.
+/// What a remote reader has acknowledged to a writer of the bridge since the last `take_report`.
 pub(crate) struct Report {
     pub(crate) newest: Acknowledgement,
     pub(crate) arrived: Time,
@@ -34,7 +34,7 @@ pub(crate) struct Report {
 
 #[derive(Default)]
 pub(crate) struct Acknowledgements {
-    /// For each remote writer: the last message that a reader of the bridge has got or will never get, and since when.
+    /// For each remote writer: the last message that the bridge's readers no longer wait for, and since when.
     acknowledged: HashMap<Guid, (u64, Time)>,
     /// For each peer and each participant of the bridge: the times of the first and the last acknowledgement with which
     /// the peer has confirmed that it knows writers of that participant.
@@ -42,7 +42,7 @@ pub(crate) struct Acknowledgements {
     rediscovering: HashMap<(ParticipantId, ParticipantId), Time>,
     /// By a writer of the bridge and a remote reader.
     reports: HashMap<(Guid, Guid), Report>,
-    /// From where the datagrams of each peer have come, and when the last one has.
+    /// The source addresses of each peer's datagrams, and when the last datagram arrived.
     addresses: HashMap<ParticipantId, (HashSet<IpAddr>, Time)>,
 }
 
@@ -68,11 +68,8 @@ impl Acknowledgements {
             return;
         }
         if received.writer.0.ends_with(&PUBLICATIONS_WRITER) {
-            self.record_discovery(
-                now,
-                (received.reader.participant(), received.writer.participant()),
-                received.expected,
-            );
+            let pair = (received.reader.participant(), received.writer.participant());
+            self.record_discovery(now, pair, received.expected);
             return;
         }
         let pair = (received.writer, received.reader);
@@ -83,6 +80,7 @@ impl Acknowledgements {
         }
     }
 
+    /// A peer that has acknowledged discovery messages, and later expects the first one again, has lost its state.
     fn record_discovery(&mut self, now: Time, pair: (ParticipantId, ParticipantId), expected: u64) {
         if expected > 1 {
             self.known.entry(pair).or_insert((now, now)).1 = now;
@@ -105,14 +103,13 @@ impl Acknowledgements {
         self.addresses.get(&peer).map(|(addresses, _)| addresses)
     }
 
-    /// The last message of a writer that the bridge has got or will never get. `None`: nothing was acknowledged since
-    /// the last call.
+    /// The last message of a remote writer that the bridge no longer waits for. `None`: no news since the last call.
     pub(crate) fn take_acknowledged(&mut self, writer: &Guid) -> Option<u64> {
         self.acknowledged.remove(writer).map(|(last, _)| last)
     }
 
-    /// Each peer that has begun to discover a participant of the bridge again, and that participant. Its lease had ended
-    /// there, or the peer has restarted with the same GUID. The value is when it last confirmed an announcement before.
+    /// The pairs of a peer and a participant of the bridge that the peer has forgotten, because the participant's lease
+    /// expired or the peer restarted with the same GUID. The value is the peer's last acknowledgement before that.
     pub(crate) fn take_rediscovering(&mut self) -> HashMap<(ParticipantId, ParticipantId), Time> {
         std::mem::take(&mut self.rediscovering)
     }

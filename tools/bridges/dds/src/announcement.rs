@@ -15,8 +15,8 @@ use std::collections::{HashMap, HashSet};
 
 pub(crate) const TOPIC: &str = "ros_discovery_info";
 
-const GID: usize = 16;
-const HUMBLE_GID: usize = 24;
+const GID_SIZE: usize = 16;
+const HUMBLE_GID_SIZE: usize = 24;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct AnnouncedNode {
@@ -38,10 +38,10 @@ pub(crate) struct Announcement {
 impl Announcement {
     /// `None`: the body is valid in neither form.
     pub(crate) fn parse(body: &[u8], is_little_endian: bool) -> Option<Self> {
-        [GID, HUMBLE_GID].into_iter().find_map(|gid_size| {
+        [GID_SIZE, HUMBLE_GID_SIZE].into_iter().find_map(|gid_size| {
             let nodes = Parser::new(body, gid_size, is_little_endian).nodes()?;
             let participant = ParticipantId(*body.first_chunk()?);
-            Some(Self { participant, nodes, is_humble: gid_size == HUMBLE_GID })
+            Some(Self { participant, nodes, is_humble: gid_size == HUMBLE_GID_SIZE })
         })
     }
 }
@@ -84,8 +84,8 @@ impl Announcements {
                 absent.push((received.arrived, *id));
             }
         }
-        // DDS does not repeat an announcement for a participant that returns after an outage. So the announcements of
-        // absent participants are kept, unless the participant has ended its nodes.
+        // DDS does not repeat an announcement for a participant that returns after an outage. So the newest
+        // announcements of absent participants are kept, except those that list no nodes.
         absent.sort_unstable_by(|one, other| other.cmp(one));
         for (index, (_, id)) in absent.into_iter().enumerate() {
             if index >= MAX_ABSENT || self.0[&id].announcement.nodes.is_empty() {
@@ -99,12 +99,12 @@ impl Announcements {
 /// Converts the body of an announcement that this process has serialized to Humble's form. Returns nothing if the body
 /// is invalid.
 pub(crate) fn widen_gids(body: &[u8]) -> Vec<u8> {
-    let mut parser = Parser::new(body, GID, cfg!(target_endian = "little"));
+    let mut parser = Parser::new(body, GID_SIZE, cfg!(target_endian = "little"));
     let (mut widened, mut copied) = (Vec::new(), 0);
     if parser.nodes().is_some() {
         for end in parser.gid_ends {
             widened.extend_from_slice(&body[copied..end]);
-            widened.extend([0; HUMBLE_GID - GID]);
+            widened.extend([0; HUMBLE_GID_SIZE - GID_SIZE]);
             copied = end;
         }
         widened.extend_from_slice(&body[copied..]);

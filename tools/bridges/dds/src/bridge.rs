@@ -1,4 +1,5 @@
-//! The main loop of the DDS bridge.
+//! The main loop of the DDS bridge: it waits for events and graph changes, and passes them to its [`Session`]. Only one
+//! bridge between two domains has a session. Any other is on standby until it gets the first one's file lock.
 
 use crate::checkpoint::Checkpoint;
 use crate::environment::Environment;
@@ -39,7 +40,7 @@ pub(crate) struct Bridge {
     status: StatusWriter,
     /// The interfaces that this computer had at the last check.
     interfaces: Interfaces,
-    /// When the graphs have to be compared again, and the end of the pause after the last time.
+    /// When the graphs have to be compared again, and the earliest time for that (see [`MAX_PAUSE`]).
     sync_due: Option<Time>,
     earliest_sync: Time,
 }
@@ -65,7 +66,7 @@ impl Program for Bridge {
         }
         let member = Member::join(options.domain_id, DDS_NODE)?;
         if environment.stays_on_this_computer() {
-            // Without the note, nodes only log a needless warning.
+            // The note tells nodes that this bridge reaches no other computer. Without it they only log a warning.
             let _ = member.context.write_note(shoal_rmw::tools::neighbours::localhost::LOCAL_BRIDGE, &[]);
         }
         let mut bridge = Self {
@@ -141,7 +142,7 @@ impl Bridge {
         Ok(Exit::Stopped)
     }
 
-    /// Returns a reason if the worker has to restart.
+    /// The work of each second: takeover, new addresses, repairs and the status. Returns why the worker has to restart.
     fn tick(&mut self) -> Result<Option<&'static str>> {
         if self.member.context.dir().is_lost() {
             return Ok(Some("the files of the domain were removed"));
@@ -152,8 +153,8 @@ impl Bridge {
         if let Some((session, _)) = &mut self.active {
             let before = std::mem::replace(&mut self.interfaces, interfaces());
             if let Some(address) = self.interfaces.addresses.difference(&before.addresses).next() {
-                // Fast DDS derives its ID for this computer from the addresses at the start of the process. Computers
-                // without any would share an ID, and try to reach each other through shared memory if that is enabled.
+                // Fast DDS derives its host ID from the addresses at process start. Computers without any would share
+                // an ID, and try to talk through shared memory if that is enabled. So restart if there is no peer.
                 if session.participants() == 0 {
                     return Ok(Some("this computer has a new network address"));
                 }
@@ -172,20 +173,21 @@ impl Bridge {
         Ok(None)
     }
 
-    /// Handles events and changes of the graphs. Returns when there is more to do.
+    /// Handles events and changes of the graphs. Returns the time at which there is more to do.
     fn serve(&mut self) -> Result<Option<Time>> {
         let Some((session, _)) = &mut self.active else { return Ok(None) };
         let (has_new_graph, events_due) = session.handle_events();
-        // A node may subscribe, and then ask a service to publish. So the mirrors come before the requests.
+        // A node may subscribe, and then ask a service to publish. So mirrors are updated before requests are sent.
         let has_requests = session.has_unsent_requests();
         if has_new_graph || (has_requests && has_graph_changed(&self.member)?) {
             self.sync_due = Some(now());
         }
         let begun = now();
-        if self.sync_due.is_some_and(|due| due <= begun && (has_requests || self.earliest_sync <= begun)) {
+        let may_sync = has_requests || self.earliest_sync <= begun;
+        if may_sync && self.sync_due.is_some_and(|due| due <= begun) {
             self.sync_due = session.sync(&self.options, &self.member)?;
             self.earliest_sync = now() + MAX_PAUSE.min(now() - begun);
-            // The update may have added leases, or completed the start.
+            // Run again at once: the update may have added leases to renew, or completed the start-up.
             return Ok(least([session.send_requests(), Some(begun)]));
         }
         Ok(least([events_due, session.send_requests(), self.sync_due.map(|due| due.max(self.earliest_sync))]))
@@ -232,12 +234,13 @@ fn has_graph_changed(member: &Member) -> Result<bool> {
     Ok(ready[0])
 }
 
-/// Adds the number of [`dropped_datagrams`] to the trouble of each topic that has lost incoming messages.
+/// Adds the number of [`dropped_datagrams`] to the problem report of each topic that has lost incoming messages.
 fn report_dropped_datagrams(status: &mut Status) {
     let Some(dds) = &mut status.dds else { return };
     let dropped = LazyCell::new(dropped_datagrams);
     for topic in status.topics.iter().filter(|topic| topic.direction == "in" && topic.traffic.dropped > 0) {
-        if let Some(trouble) = dds.troubles.get_mut(&topic.name).filter(|_| *dropped > 0) {
+        let Some(trouble) = dds.troubles.get_mut(&topic.name) else { continue };
+        if *dropped > 0 {
             *trouble += &format!(". The kernel has dropped {} datagrams at the bridge's sockets so far", *dropped);
             let small_buffer = dds.caveats.iter().find(|caveat| caveat.contains("rmem_max"));
             trouble.extend(small_buffer.map(|caveat| format!("; {caveat}")));
@@ -249,9 +252,10 @@ fn report_dropped_datagrams(status: &mut Status) {
 fn dropped_datagrams() -> u64 {
     let descriptors = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
     let own: HashSet<PathBuf> = descriptors.flat_map(|entry| entry.path().read_link()).collect();
-    let of_socket = |line: &str| {
+    let own_drops = |line: &str| {
         let [.., inode, _, _, drops] = Vec::from_iter(line.split_whitespace())[..] else { return None };
-        drops.parse::<u64>().ok().filter(|_| own.contains(&PathBuf::from(format!("socket:[{inode}]"))))
+        let is_own = own.contains(&PathBuf::from(format!("socket:[{inode}]")));
+        is_own.then_some(drops.parse::<u64>().ok()?)
     };
-    shoal_rmw::procfs::read("/proc/self/net/udp").unwrap_or_default().lines().filter_map(of_socket).sum()
+    shoal_rmw::procfs::read("/proc/self/net/udp").unwrap_or_default().lines().filter_map(own_drops).sum()
 }

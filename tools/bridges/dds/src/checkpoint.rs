@@ -1,4 +1,5 @@
-//! A file of the domain with the progress of each publisher and client, from which a restarted bridge continues.
+//! A file of the domain with the progress of each publisher and client, from which a restarted bridge continues. The
+//! file is a hash table of records with seven words each. On a collision, the newer record displaces the older one.
 
 use shoal_bridge_core::files::Record;
 use shoal_bridge_core::time::{timestamp, Time};
@@ -10,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 const SLOTS_PER_SECTION: u64 = 2048;
 
-/// Short-lived publishers of one section do not displace the entries of the others.
+/// Each section has its own slots, so that many short-lived publishers do not displace the other kinds of entries.
 #[derive(Clone, Copy)]
 pub(crate) enum Section {
     LatchedWriters,
@@ -33,7 +34,7 @@ impl Checkpoint {
         self.entry(Section::Bridge, &[0; 16]).store([now.0, 0, 0, 0, 0, 0, 0]);
     }
 
-    /// How long ago a bridge has last run. `None`: it has not recorded that.
+    /// The time since the last [`record_running`](Self::record_running) of any bridge. `None`: there was none.
     pub(crate) fn downtime(&self, now: Time) -> Option<Duration> {
         let [last, ..] = self.entry(Section::Bridge, &[0; 16]).load();
         (last > 0).then(|| now - Time(last))
@@ -49,7 +50,7 @@ impl Checkpoint {
 /// Which requests of a local client any bridge has written to DDS, so that the next bridge writes none of them again.
 pub(crate) struct SentRequests {
     entry: Record,
-    /// Nothing is known of the requests before this [`timestamp`]. Another client may have displaced the entry.
+    /// When the entry was created, as a [`timestamp`]. Earlier requests may have been in an entry that was displaced.
     since: i64,
     highest: i64,
 }

@@ -1,9 +1,9 @@
 //! Tracks how far the reliable readers of one writer have acknowledged its messages.
 //!
-//! A reader also acknowledges a message that the writer no longer has. So a message stays unconfirmed if it was replaced
-//! before its acknowledgement came, and the number of unconfirmed messages is an upper bound of the reader's losses. With
-//! a small depth, that is nearly every message even on a good link. So the bound is reported only once the reader has
-//! asked for a replaced message, or has been silent.
+//! A reader also acknowledges a message that the writer has replaced and can no longer send. So a message is
+//! *unconfirmed* if it was replaced before its acknowledgement came, and the number of such messages is an upper bound
+//! of the reader's losses. With a small depth, nearly every message is unconfirmed even on a good link. The bound is
+//! therefore reported only after the reader has requested a replaced message, or has stopped answering.
 //!
 //! The acknowledgements also show how good a reader's link is. The link has low latency if no queue delays a large
 //! message. It counts as lossless if, in addition, the reader has not asked for a retransmission lately. On a fast link
@@ -23,7 +23,7 @@ use std::time::Duration;
 /// A reader that has not answered the heartbeats for this long counts as unreachable. That is ten heartbeats.
 const READER_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// A reader that loses so many messages in a row is throttled for this time.
+/// A reader that loses this many messages in a row is throttled for `THROTTLE_TIME`.
 const THROTTLE_THRESHOLD: u64 = 5;
 const THROTTLE_TIME: Duration = Duration::from_secs(5);
 
@@ -31,8 +31,8 @@ const THROTTLE_TIME: Duration = Duration::from_secs(5);
 /// periodic heartbeat.
 const LOW_LATENCY: Duration = Duration::from_millis(100);
 
-/// Linux keeps the packets of an incomplete datagram for this long. While they fill its table, it drops all datagrams
-/// of more than one packet.
+/// Linux keeps the IP fragments of an incomplete datagram for this long. While they fill its table, it drops all
+/// fragmented datagrams. So a link counts as lossy for this long after a loss.
 const REASSEMBLY_TIME: Duration = Duration::from_secs(30);
 
 /// A link is fast for this time after it has delivered whole messages at this many bytes per second.
@@ -47,7 +47,7 @@ struct ThroughputSample {
 }
 
 impl ThroughputSample {
-    /// The later messages that the report acknowledges count with the same length.
+    /// Assumes that the later messages which the report acknowledges have the same length.
     fn is_fast(&self, report: &Report) -> bool {
         let bytes = (report.newest.expected - self.number) as f64 * self.length as f64;
         bytes > FAST_RATE * (report.arrived - self.begun).as_secs_f64()
@@ -67,12 +67,12 @@ struct Link {
 
 impl Link {
     fn on_report(&mut self, report: &Report) {
-        // The requests of a new reader are for what it has missed during discovery.
+        // Ignore requests until the latency was measured: a new reader requests what it has missed during discovery.
         if report.has_requested && self.had_low_latency {
             self.lossy_until = report.arrived + REASSEMBLY_TIME;
         }
-        if self.throughput_sample.take_if(|it| it.number < report.newest.expected).is_some_and(|it| it.is_fast(report))
-        {
+        let acknowledged_sample = self.throughput_sample.take_if(|sample| sample.number < report.newest.expected);
+        if acknowledged_sample.is_some_and(|sample| sample.is_fast(report)) {
             self.fast_until = report.arrived + FAST_TIME;
         }
         let is_reported = |number: u64| number < report.newest.expected || report.newest.requested.contains(&number);
@@ -102,9 +102,9 @@ struct Reader {
     skipped: u64,
     has_shown_loss: bool,
     throttled_until: Time,
-    /// The last messages in a row that were replaced while the reader asked for them.
+    /// The latest run of consecutive messages that were replaced while the reader still requested them.
     last_losses: Range<u64>,
-    /// The last message up to which the reader expects none. `None`: it has not reported that yet.
+    /// The last message that the reader has acknowledged. `None`: it has not reported yet.
     acknowledged: Option<u64>,
     requested: Vec<u64>,
     /// When the reader has last answered, or has had nothing to acknowledge.
@@ -122,9 +122,9 @@ impl Reader {
 
     fn on_report(&mut self, now: Time, report: Report) {
         let expected = report.newest.expected;
-        // Cyclone DDS asks for a first heartbeat in this way.
+        // Cyclone DDS sends such an empty acknowledgement to request a first heartbeat.
         let is_preemptive = expected == 1 && report.newest.requested.is_empty();
-        // A slow second path delivers old acknowledgements.
+        // Ignore an acknowledgement that is older than the last one. It has come over a second, slower path.
         if !is_preemptive && self.acknowledged <= Some(expected - 1) {
             self.link.on_report(&report);
             self.acknowledged = Some(expected - 1);
@@ -133,7 +133,7 @@ impl Reader {
         }
     }
 
-    /// Returns whether more messages are unconfirmed.
+    /// Counts the unacknowledged messages up to `replaced` as unconfirmed. Returns whether there were new ones.
     fn count_unconfirmed(&mut self, replaced: u64) -> bool {
         let more = replaced.saturating_sub(self.checked_until.max(self.acknowledged()));
         self.checked_until = self.checked_until.max(replaced);
@@ -141,7 +141,7 @@ impl Reader {
         more > 0
     }
 
-    /// Whether the reader asks for a message up to `replaced` that it has not been seen asking for.
+    /// Whether the reader has newly requested a message up to `replaced`. Throttles it after too many in a row.
     fn requests_replaced_message(&mut self, now: Time, replaced: u64) -> bool {
         let first = self.last_losses.end.max(self.joined_after + 1);
         let mut lost: Vec<_> = self.requested.iter().copied().filter(|it| (first..=replaced).contains(it)).collect();
@@ -173,7 +173,7 @@ pub(crate) struct SuspectedLoss {
 #[derive(Default)]
 pub(crate) struct Review {
     pub(crate) suspected_losses: Vec<SuspectedLoss>,
-    /// By how much the highest bound of any reader has grown.
+    /// By how much the largest `max_losses` of any reader has grown.
     pub(crate) unknown: u64,
 }
 
@@ -193,8 +193,8 @@ impl Deliveries {
         Self { depth, written: 0, given_up: 0, readers: HashMap::new(), highest_bound: 0 }
     }
 
-    /// Tracks these readers from now on, each with its report. `is_sending`: the heartbeats wait behind a message in the
-    /// send queues.
+    /// Applies the new report of each reader, and forgets the readers that are not listed. `is_sending`: the heartbeats
+    /// are still queued behind a message, so the readers cannot answer yet.
     pub(crate) fn review(&mut self, now: Time, reports: Vec<(Guid, Option<Report>)>, is_sending: bool) -> Review {
         self.readers.retain(|known, _| reports.iter().any(|(guid, _)| guid == known));
         let replaced = self.written.saturating_sub(self.depth).max(self.given_up);
@@ -204,7 +204,7 @@ impl Deliveries {
             let new =
                 Reader { joined_after: self.written, checked_until: self.written, last_seen: now, ..Reader::default() };
             let reader = self.readers.entry(guid).or_insert(new);
-            // The report may be newer than the replacement.
+            // Count before the report is applied, because the reader may have acknowledged only after the replacement.
             let has_new_unconfirmed = reader.count_unconfirmed(replaced);
             if is_sending || reader.acknowledged() >= self.written {
                 reader.last_seen = now;
@@ -212,14 +212,13 @@ impl Deliveries {
             if let Some(report) = report {
                 reader.on_report(now, report);
             }
-            if let Some((_, sent)) =
-                reader.link.latency_probe.as_mut().filter(|(number, _)| is_sending && *number == self.written)
-            {
-                *sent = now;
+            match &mut reader.link.latency_probe {
+                Some((number, sent)) if is_sending && *number == self.written => *sent = now,
+                _ => {}
             }
             let is_silent = reader.is_silent(now);
-            let shows_loss = reader.requests_replaced_message(now, replaced)
-                || is_silent && (has_new_unconfirmed || !reader.has_shown_loss);
+            let must_report_silence = is_silent && (has_new_unconfirmed || !reader.has_shown_loss);
+            let shows_loss = reader.requests_replaced_message(now, replaced) || must_report_silence;
             if shows_loss && reader.max_losses() > 0 {
                 reader.has_shown_loss = true;
                 suspected_losses.push(SuspectedLoss { reader: guid, is_silent });
@@ -231,23 +230,20 @@ impl Deliveries {
         Review { suspected_losses, unknown: self.highest_bound - bound_before }
     }
 
-    /// Records that the bridge has counted so many more messages as lost for a reader.
+    /// Records that the bridge has not sent `count` messages to a reader, and has already counted them as lost.
     pub(crate) fn record_skipped(&mut self, reader: &Guid, count: u64) {
         if let Some(reader) = self.readers.get_mut(reader) {
             reader.skipped += count;
         }
     }
 
-    /// Call this after a large message was written.
+    /// Starts to measure each link's latency and throughput with the large message that was just written.
     pub(crate) fn time_last_message(&mut self, begun: Time, now: Time, length: usize) {
-        for reader in self.readers.values_mut() {
-            reader.link.latency_probe.get_or_insert((self.written, now));
-            // A reader also acknowledges a message that was replaced.
-            reader
-                .link
-                .throughput_sample
-                .take_if(|throughput_sample| self.written - throughput_sample.number >= self.depth);
-            reader.link.throughput_sample.get_or_insert(ThroughputSample { number: self.written, begun, length });
+        for Reader { link, .. } in self.readers.values_mut() {
+            link.latency_probe.get_or_insert((self.written, now));
+            // Discard a sample whose message was replaced: the reader acknowledges it even if it never arrived.
+            link.throughput_sample.take_if(|sample| self.written - sample.number >= self.depth);
+            link.throughput_sample.get_or_insert(ThroughputSample { number: self.written, begun, length });
         }
     }
 

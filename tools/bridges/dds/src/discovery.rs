@@ -1,8 +1,8 @@
 //! Reads the DDS graph in a thread of its own, and translates it into ROS nodes and endpoints.
 //!
 //! The topic `/a` is `rt/a` on DDS. The service `/a` is a reader of `rq/aRequest` and a writer of `rr/aReply`, and its
-//! client is the opposite pair. The bridge parses the announcements of nodes itself, because the plugin cannot read
-//! those of ROS 2 Humble.
+//! client is the opposite pair. Each participant lists its ROS nodes in an *announcement* on `ros_discovery_info`. The
+//! bridge parses those itself, because `rmw_fastrtps_cpp` (the plugin) cannot read the ones of ROS 2 Humble.
 
 use crate::announcement::{self, Announcement, Announcements};
 use crate::entity::{Guid, ParticipantId};
@@ -83,7 +83,7 @@ impl Drop for Discovery {
     }
 }
 
-/// The hash is that of the plugin's own writer. A node on Cyclone DDS logs a warning for an endpoint without a hash.
+/// Copies the type hash of the plugin's own writer, because Cyclone DDS nodes warn of an endpoint without a hash.
 fn announcement_endpoint(node: &DdsNode) -> Result<Endpoint> {
     let type_hash = node.writers(announcement::TOPIC)?.iter().map(|writer| writer.type_hash).max().unwrap_or_default();
     Ok(Endpoint {
@@ -139,8 +139,8 @@ impl GraphReader {
                 endpoints.extend(describe(Kind::Client, name, "_Request", clients));
             }
         }
-        // A ROS participant creates these two endpoints before all others. They are read last, so that the participant
-        // of each endpoint above is recognized as one that will announce its nodes.
+        // A ROS participant creates its announcement endpoints before all others. Reading them last ensures that they
+        // are found for each ROS participant that has an endpoint above.
         let announcers = [self.node.writers(announcement::TOPIC)?, self.node.readers(announcement::TOPIC)?];
         let announcers = announcers.iter().flatten().map(|found| found.guid).collect();
         let mut announcements = self.announcements.lock().current(read_at, &announcers);
@@ -155,13 +155,13 @@ fn remote(mut found: Vec<Discovered>) -> Vec<Discovered> {
     found
 }
 
-/// Fast DDS 2 ignores the message with which Cyclone DDS deletes an endpoint. But a ROS process lists its endpoints in
-/// its announcement. That does not help for subscriptions, which Jazzy's `rmw_cyclonedds_cpp` lists until their node
-/// ends.
+/// Whether a Cyclone DDS endpoint no longer exists. Fast DDS 2 ignores the message that deletes such an endpoint, so
+/// this checks whether the announcement still lists it. Jazzy's `rmw_cyclonedds_cpp` lists a deleted subscription until
+/// its node is destroyed, so that case is missed.
 fn is_deleted(endpoint: &Guid, announcements: &HashMap<ParticipantId, Option<Announcement>>) -> bool {
     let participant = endpoint.participant();
-    let latest = announcements.get(&participant).and_then(Option::as_ref).filter(|_| participant.is_cyclone());
-    latest.is_some_and(|latest| latest.nodes.iter().all(|node| !node.endpoints.contains(endpoint)))
+    let Some(Some(latest)) = announcements.get(&participant) else { return false };
+    participant.is_cyclone() && latest.nodes.iter().all(|node| !node.endpoints.contains(endpoint))
 }
 
 /// Keeps the endpoints for requests whose participant also has an endpoint for replies.

@@ -1,4 +1,4 @@
-//! The identities of endpoints, messages and requests on DDS.
+//! The identities of endpoints, messages and requests on DDS, and the delays that the bridge allows for discovery.
 
 use serde::{Deserialize, Serialize};
 use shoal_bridge_core::handover::Key;
@@ -41,7 +41,7 @@ impl ParticipantId {
         self.0[..2] == [0x01, 0x10]
     }
 
-    /// Whether this is the GUID that a discovery server of Fast DDS 2 has in each of its runs. Its number is in between.
+    /// Whether this is the fixed GUID of a Fast DDS 2 discovery server: `DS`, the server's number, and `_EPROSIMA`.
     pub(crate) fn is_discovery_server(&self) -> bool {
         self.0.starts_with(b"DS") && self.0.ends_with(b"_EPROSIMA")
     }
@@ -71,7 +71,7 @@ pub(crate) fn peer_name(participant: ParticipantId) -> String {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Ignored {
     Refused,
-    /// With the key of the publisher, if the bridge can tell which of its messages Zenoh has delivered.
+    /// The Zenoh bridge carries it. Has the publisher's key if this bridge can tell which messages Zenoh has delivered.
     LeftToZenoh(Option<Key>),
 }
 
@@ -94,8 +94,9 @@ pub(crate) struct RequestId {
 }
 
 impl RequestId {
-    /// The same request, named by its client's writer, which `rmw_fastrtps_cpp` creates right after the reader. A client
-    /// takes a response under both names. A service drops one to a reader that has sent nothing since it was matched.
+    /// The same request, identified by its client's writer, whose entity ID follows that of the reader in
+    /// `rmw_fastrtps_cpp`. A client accepts a response with either GUID. But a service drops a response to a reader's
+    /// GUID if that client has sent nothing since it was matched.
     pub(crate) fn with_writer(self) -> Self {
         const WRITER: u8 = 0x03;
         const READER: u8 = 0x04;

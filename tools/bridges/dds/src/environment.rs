@@ -51,13 +51,13 @@ impl Environment {
         if let Some(peer) = static_peers.iter().find(|peer| peer.len() > MAX_PEER_LENGTH) {
             return Err(Error::Setting(format!("{peer:?} in ROS_STATIC_PEERS is too long: separate the hosts with ;")));
         }
-        let enclave =
-            Some(variable("ROS_SECURITY_ENCLAVE_OVERRIDE")).filter(|name| !name.is_empty()).unwrap_or("/".into());
+        let enclave = variable("ROS_SECURITY_ENCLAVE_OVERRIDE");
+        let enclave = if enclave.is_empty() { "/".to_owned() } else { enclave };
         let (is_enabled, keystore) = (variable("ROS_SECURITY_ENABLE") == "true", variable("ROS_SECURITY_KEYSTORE"));
         let enforces_security = is_enabled && variable("ROS_SECURITY_STRATEGY") == "Enforce";
         let folder = Path::new(&keystore).join("enclaves").join(enclave.trim_start_matches('/'));
-        let security_folder =
-            Some(folder.clone()).filter(|folder| is_enabled && !keystore.is_empty() && folder.is_dir());
+        let has_keys = is_enabled && !keystore.is_empty() && folder.is_dir();
+        let security_folder = has_keys.then(|| folder.clone());
         if enforces_security && security_folder.is_none() {
             return Err(Error::Setting(format!(
                 "security is enforced, but there is no folder {}: set ROS_SECURITY_KEYSTORE, and name the bridge's \
@@ -80,10 +80,10 @@ impl Environment {
 
     pub(crate) fn stays_on_this_computer(&self) -> bool {
         let finds_no_host = self.static_peers.is_empty() && self.discovery_server.is_empty();
-        self.range == DiscoveryRange::Off || self.range == DiscoveryRange::Localhost && finds_no_host
+        self.range == DiscoveryRange::Off || (self.range == DiscoveryRange::Localhost && finds_no_host)
     }
 
-    /// A sentence on the variable that keeps the other computers of the network out.
+    /// If a variable keeps the bridge from discovering other computers: a sentence that explains that to the user.
     pub(crate) fn obstacle(&self) -> Option<String> {
         let peers = if self.static_peers.is_empty() { "" } else { " and ROS_STATIC_PEERS" };
         let effect = match self.range {
@@ -97,7 +97,7 @@ impl Environment {
         Some(format!("{effect}. To reach other computers, start the bridge without it"))
     }
 
-    /// A sentence for each setting that peers have to fit.
+    /// For the status of an unconnected bridge: a sentence for each setting that could keep peers from connecting.
     pub(crate) fn conditions(&self) -> Vec<String> {
         let mut conditions = Vec::new();
         if !self.discovery_server.is_empty() {
@@ -115,7 +115,7 @@ impl Environment {
         conditions
     }
 
-    /// What a user who has asked for SROS2 gets.
+    /// The warning for a user who has enabled SROS2: how much of it applies to the bridge.
     pub(crate) fn security_warning(&self) -> String {
         let enclave = &self.enclave;
         if self.security_folder.is_some() {
@@ -136,7 +136,7 @@ pub(crate) fn has_interface_list() -> bool {
     settings.contains("<interfaceWhiteList") || settings.contains("<allowlist")
 }
 
-/// The text of the user's XML profiles, and of the variables that choose transports.
+/// The user's XML profiles and transport variables as one text, for callers that search it for keywords.
 pub(crate) fn fast_dds_settings() -> String {
     let named =
         ["FASTDDS_DEFAULT_PROFILES_FILE", "FASTRTPS_DEFAULT_PROFILES_FILE"].into_iter().filter_map(std::env::var_os);

@@ -7,7 +7,7 @@ use shoal_rmw::Gid;
 use std::sync::Arc;
 
 pub(crate) enum Event {
-    /// This participant of the bridge sees another graph on DDS.
+    /// This participant of the bridge has a new view of the DDS graph.
     Graph(ParticipantId, Graph),
     /// The remote readers of this local publisher's writer have changed.
     Matched(Gid),

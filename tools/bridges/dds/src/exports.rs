@@ -1,4 +1,5 @@
-//! Decides which entries of the domain get a mirror on DDS.
+//! Decides which nodes and endpoints of the domain get a mirror on DDS. The same pass over the graph finds the proxies
+//! of other bridges, which the DDS bridge must not duplicate.
 
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{proxy_keys, Key};
@@ -47,11 +48,11 @@ pub(crate) struct Exports {
     pub(crate) hashes: TypeHashes,
     /// How many slots of the registry the proxies may use.
     pub(crate) slots: usize,
-    /// What other bridges show in the domain, if another robot's DDS bridge is in reach.
+    /// The keys of the other bridges' proxies. Empty unless another robot's DDS bridge is in reach.
     pub(crate) shown: HashSet<Key>,
-    /// The lossless endpoints among those. Their messages must come from one bridge.
+    /// The part of `shown` with lossless QoS. The messages of those endpoints must come from only one bridge.
     pub(crate) lossless: HashSet<Key>,
-    /// The full names of the nodes of other networks that the bridge shows on DDS.
+    /// The full names of the other bridges' proxy nodes that this bridge mirrors on DDS, because of `--forward`.
     pub(crate) forwarded_nodes: HashSet<String>,
     /// Another bridge of the domain has `--forward`.
     pub(crate) has_forwarder: bool,
@@ -69,6 +70,7 @@ impl Exports {
             exports.lossless = proxy_keys(others.clone().filter(|it| it.kind == Kind::Node || is_lossless(&it.qos)));
         }
         exports.slots = slots_for_proxies(entries, own_context);
+        // Proxies are exported only with `--forward`, and only if their site is not on DDS itself.
         let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);
         let candidates =
             others.filter(|entry| !is_bridge_node(entry) && remote_identity(entry).is_none_or(is_forwarded));
@@ -80,9 +82,8 @@ impl Exports {
                 if bridges.contains(&entry.ctx_id) {
                     exports.forwarded_nodes.insert(entry.full_name());
                 }
-                exports
-                    .wanted
-                    .push((gid, Export::Node { namespace: view.namespace.to_network(entry.namespace()), name }));
+                let namespace = view.namespace.to_network(entry.namespace());
+                exports.wanted.push((gid, Export::Node { namespace, name }));
                 continue;
             }
             if matches!(kind, Kind::Service | Kind::Client) {

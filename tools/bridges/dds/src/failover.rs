@@ -1,4 +1,4 @@
-//! Decides what DDS carries although a Zenoh bridge shows it, because the Zenoh link is silent.
+//! Decides which topics fail over to DDS: the Zenoh bridge has a proxy for them, but its link has gone silent.
 //!
 //! The two robots need no protocol for that. The sending robot writes to DDS while its Zenoh bridge gets no answer. The
 //! receiving robot publishes what DDS delivers and Zenoh does not.
@@ -11,10 +11,9 @@ use shoal_bridge_core::time::Time;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-/// How often the bridge decides, while both bridges reach a robot.
+/// How often the decision is repeated while both bridges reach a robot.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 
-/// What DDS has to carry although a Zenoh bridge shows it.
 #[derive(Default, PartialEq)]
 pub(crate) struct Failover {
     /// The robots that do not answer the Zenoh bridge.
@@ -24,9 +23,10 @@ pub(crate) struct Failover {
 }
 
 impl Failover {
-    /// `in_both` are the publishers that both bridges show. Also drops the waiting messages that Zenoh has delivered.
+    /// `in_both` are the publishers with a proxy from each bridge. Also drops the queued messages that Zenoh delivered.
     pub(crate) fn find(now: Time, handover: &Handover, in_both: &HashMap<Guid, Key>, inward: &Inward) -> Self {
         let Some(silent_sites) = handover.silent_sites() else {
+            // Failover is impossible without knowing what Zenoh delivers, so all queued messages are dropped.
             inward.drop_delivered(now, |_, timestamps| timestamps.clear());
             return Self::default();
         };

@@ -1,4 +1,7 @@
 //! Recognizes peers of ROS 2 Humble, and then announces the bridge's nodes in the form that they can read.
+//!
+//! An announcement (a message on `ros_discovery_info`) in the newer form can crash such a peer. So the send queues
+//! pause all announcements while a peer is unidentified, which it is until its own announcement shows its form.
 
 use crate::discovery::Graph;
 use crate::entity::{peer_name, ParticipantId};
@@ -25,11 +28,11 @@ impl HumblePeers {
             log::warn!("DDS peers may not learn of new nodes yet: {reason}");
         }
         let humble: Vec<_> = graph.announcements.keys().filter(|peer| is_humble(graph, peer) == Some(true)).collect();
-        if let Some(peer) = humble.first().filter(|_| self.count == 0 && !announces_for_humble()) {
+        if self.count == 0 && !humble.is_empty() && !announces_for_humble() {
             log::warn!(
                 "{} announces its nodes as ROS 2 Humble does. Unless it is a bridge, the node list that this bridge \
                  announces can crash it: start this bridge with --humble",
-                peer_name(**peer)
+                peer_name(*humble[0])
             );
         }
         self.count = humble.len();
@@ -41,7 +44,7 @@ fn is_humble(graph: &Graph, peer: &ParticipantId) -> Option<bool> {
     Some(graph.announcements.get(peer)?.as_ref()?.is_humble)
 }
 
-/// Decides about the peers for which the announcements pause.
+/// Ends the pause for the peers that are identified or timed out. Switches to Humble's form if one of them needs it.
 fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()> {
     let mut decided = unidentified_peers();
     if let Some(peer) = decided.keys().find(|peer| is_humble(graph, peer) == Some(true)) {
@@ -60,9 +63,9 @@ fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()
     if decided.is_empty() {
         return Ok(());
     }
-    // The writers still have announcements in the newer form, which this replaces.
+    // Replace the announcements in the writers' histories, which may be in the newer form, before the pause ends.
     participants.announce_again()?;
     clear_unidentified_peers(decided.keys());
-    // Otherwise the peers would wait for a heartbeat.
+    // Announce once more, so that the peers need not wait for a heartbeat to request what was dropped.
     participants.announce_again()
 }

@@ -1,4 +1,8 @@
-//! Decides which nodes and endpoints on DDS get a proxy in the domain.
+//! Decides which nodes and endpoints on DDS get a proxy in the domain. Start at [`Imports::of`].
+//!
+//! An endpoint gets one if the rules and quotas allow it, and no Zenoh bridge already *shows* it (has a proxy for it).
+//! Both bridges show an endpoint only during a handover or a failover. A new endpoint first waits briefly for its
+//! participant's announcement, which names the endpoint's ROS node.
 
 use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
@@ -19,8 +23,8 @@ use shoal_message::idl;
 use shoal_rmw::Kind;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-// On DDS the bridge's site follows this name, in hexadecimal. A leading zero says that the bridge passes source
-// timestamps on, which earlier releases do not.
+// On DDS, a bridge's node is named `<DDS_NODE>_<site in hexadecimal>`. A leading zero before the site means that the
+// bridge preserves source timestamps, which earlier releases do not.
 pub(crate) use shoal_bridge_core::member::DDS_NODE;
 
 /// The node of the endpoints that belong to no ROS node. ROS uses the same name for them.
@@ -68,21 +72,20 @@ pub(crate) struct Imports {
     pub(crate) left_to_zenoh: HashMap<Guid, Key>,
     /// The publishers that both bridges show.
     pub(crate) in_both: HashMap<Guid, Key>,
-    /// The endpoints that wait for a Zenoh bridge, and until when.
+    /// The endpoints in a handover to a Zenoh bridge, and when it ends.
     pub(crate) handovers: HashMap<Guid, Time>,
     /// The endpoints whose nodes are not announced, and since when.
     pub(crate) unannounced: HashMap<Guid, Time>,
     /// The subscriptions that get messages without a proxy, with their names in the domain. They wait for their nodes,
     /// or are left to a Zenoh link that is silent.
     pub(crate) expected_readers: HashMap<Guid, Endpoint>,
-    /// The participants whose publishers have no type hash, and have got that of the local endpoints.
+    /// The participants whose publishers have no type hash, and were given that of the local endpoints.
     pub(crate) unchecked: HashSet<ParticipantId>,
     pub(crate) excesses: HashSet<(ParticipantId, Excess)>,
     /// How many nodes and endpoints each participant has in the domain.
     counts: HashMap<ParticipantId, usize>,
 }
 
-/// The participants that are DDS bridges, with their sites.
 pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
     let site =
         |node: &AnnouncedNode| Site::from_str_radix(node.name.strip_prefix(DDS_NODE)?.strip_prefix('_')?, 16).ok();
@@ -94,12 +97,8 @@ pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
 }
 
 fn timestamping_bridges(graph: &Graph) -> HashSet<ParticipantId> {
-    let passes_timestamps =
-        |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
-    let found = graph
-        .announcements
-        .iter()
-        .filter(|(_, announcement)| announcement.iter().flat_map(|it| &it.nodes).any(passes_timestamps));
+    let is_marked = |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
+    let found = graph.announcements.iter().filter(|(_, known)| known.iter().flat_map(|it| &it.nodes).any(is_marked));
     found.map(|(id, _)| *id).collect()
 }
 
@@ -122,8 +121,8 @@ impl Imports {
     pub(crate) fn of(inputs: &Inputs<'_>) -> Self {
         let Inputs { options, site, graph, exports, before, .. } = *inputs;
         let bridges = bridges(graph);
-        let mut imports =
-            Self { bridges: bridges.clone(), timestamping_bridges: timestamping_bridges(graph), ..Self::default() };
+        let timestamping_bridges = timestamping_bridges(graph);
+        let mut imports = Self { bridges: bridges.clone(), timestamping_bridges, ..Self::default() };
         let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&(site & SITE_BITS));
         // Another bridge's nodes are never forwarded, so that no set of bridges can make a loop.
         let admit = |participant, namespace: &str, name: &str, duplicate| -> NodeVerdict {
@@ -131,6 +130,7 @@ impl Imports {
             let is_forwarded = options.dds.forward && !bridges.contains_key(&participant);
             Ok(NodeKey { participant, namespace, name, duplicate, is_forwarded })
         };
+        // `owners` maps each announced endpoint to the index of its node in `nodes`.
         let (mut nodes, mut owners) = (Vec::new(), HashMap::new());
         for (id, announcement) in graph.announcements.iter().filter(|(id, _)| !is_own(id)) {
             let mut duplicates = HashMap::new();
@@ -138,10 +138,8 @@ impl Imports {
                 let duplicate =
                     *duplicates.entry((&node.namespace, &node.name)).and_modify(|count| *count += 1).or_insert(0);
                 owners.extend(node.endpoints.iter().map(|guid| (*guid, nodes.len())));
-                nodes.push((
-                    admit(*id, &node.namespace, &node.name, duplicate),
-                    options.view.shows_bare_node(&node.namespace),
-                ));
+                let is_shown_bare = options.view.shows_bare_node(&node.namespace);
+                nodes.push((admit(*id, &node.namespace, &node.name, duplicate), is_shown_bare));
             }
         }
         // Endpoints that already cross come first, so that a quota refuses the new ones.
@@ -149,24 +147,24 @@ impl Imports {
             graph.endpoints.iter().partition(|(guid, _)| before.endpoints.contains_key(guid));
         for (guid, endpoint) in known.into_iter().chain(new) {
             let participant = guid.participant();
-            // A participant takes an endpoint out of its announcement before it deletes the endpoint.
+            // An endpoint disappears from the announcement shortly before it is deleted. It keeps its node meanwhile.
             let earlier = || before.endpoints.get(guid).map(|import| Ok(import.node.clone()));
-            let node = match owners.get(guid).map(|index| nodes[*index].0.clone()).or_else(earlier) {
-                _ if is_own(&participant) => None,
-                Some(node) => Some(node),
+            let announced = owners.get(guid).map(|index| nodes[*index].0.clone());
+            let ignored = match announced.or_else(earlier) {
+                _ if is_own(&participant) => Some(Ignored::Refused),
+                Some(node) => imports.add(*guid, endpoint, node, inputs),
                 None if imports.waits_for_announcement(*guid, inputs) => {
                     imports.expect_reader(*guid, endpoint, inputs);
                     continue;
                 }
-                None => Some(admit(participant, "/", BARE_NODE, 0)),
+                None => imports.add(*guid, endpoint, admit(participant, "/", BARE_NODE, 0), inputs),
             };
-            let ignored = node.map_or(Some(Ignored::Refused), |node| imports.add(*guid, endpoint, node, inputs));
-            if let (Some(why), Kind::Publisher, Some(topic)) =
-                (ignored, endpoint.kind, options.view.to_domain(endpoint.kind, &endpoint.name))
-            {
+            let topic = options.view.to_domain(endpoint.kind, &endpoint.name);
+            if let (Some(why), Kind::Publisher, Some(topic)) = (ignored, endpoint.kind, topic) {
                 imports.ignored.entry(topic).or_default().insert(*guid, why);
             }
         }
+        // Add the nodes without a crossing endpoint, except those that a Zenoh bridge shows and those of DDS bridges.
         for (node, is_shown_bare) in nodes {
             match node {
                 Ok(node) if imports.key(&node, Kind::Node, "").is_some_and(|key| exports.shown.contains(&key)) => {}
@@ -189,7 +187,7 @@ impl Imports {
         *now - since < ANNOUNCEMENT_DELAY
     }
 
-    /// DDS already sends to a new reader. So its messages cross before the domain can show it under its node.
+    /// DDS sends to a new reader at once. So the bridge forwards to the reader even before it has a node and a proxy.
     fn expect_reader(&mut self, guid: Guid, remote: &Endpoint, inputs: &Inputs<'_>) {
         let has_room = self.expected_readers.len() < inputs.options.link.quotas.entities;
         if remote.kind != Kind::Subscription || !has_room || self.bridges.contains_key(&guid.participant()) {
@@ -204,21 +202,22 @@ impl Imports {
         Some(handover::key(*self.bridges.get(&node.participant)?, kind, &full_name(&node.namespace, &node.name), name))
     }
 
-    /// Whether an endpoint has waited for a Zenoh bridge for less than the [`OVERLAP`].
+    /// Starts or continues the handover of an endpoint. Returns false once it has lasted for the [`OVERLAP`].
     fn waits_for_zenoh(&mut self, guid: Guid, Inputs { now, before, .. }: &Inputs<'_>) -> bool {
         let end = before.handovers.get(&guid).copied().unwrap_or(*now + OVERLAP);
         self.handovers.insert(guid, end);
         *now < end
     }
 
-    /// Decides on an endpoint that a Zenoh bridge shows. `None`: this bridge shows it too.
+    /// Decides on an endpoint that a Zenoh bridge shows. `None`: this bridge shows it too (failover or handover).
     fn leave_to_zenoh(&mut self, guid: Guid, key: Key, endpoint: Endpoint, inputs: &Inputs<'_>) -> Option<Ignored> {
         let Inputs { exports, failover, before, .. } = *inputs;
         let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
         let may_share = is_topic && self.timestamping_bridges.contains(&guid.participant());
         let may_fail_over = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
         let is_needed = may_fail_over && failover.writers.contains(&guid);
-        if is_needed || may_share && before.endpoints.contains_key(&guid) && self.waits_for_zenoh(guid, inputs) {
+        let may_overlap = may_share && before.endpoints.contains_key(&guid);
+        if is_needed || (may_overlap && self.waits_for_zenoh(guid, inputs)) {
             if may_fail_over {
                 self.in_both.insert(guid, key);
             }
@@ -232,7 +231,7 @@ impl Imports {
         Some(Ignored::LeftToZenoh(may_fail_over.then_some(key)))
     }
 
-    /// Adds an endpoint if it crosses. Returns why not, unless it may do so soon.
+    /// Adds an endpoint if it crosses. Returns why it is ignored, or `None` if it was added or still waits for Zenoh.
     fn add(&mut self, guid: Guid, remote: &Endpoint, node: NodeVerdict, inputs: &Inputs<'_>) -> Option<Ignored> {
         let Inputs { options, exports, before, .. } = *inputs;
         let admitted = node.and_then(|node| {
@@ -260,7 +259,7 @@ impl Imports {
                 return ignored;
             }
         } else if !was_shown && !before.left_to_zenoh.contains_key(&guid) {
-            // Zenoh may only be slower in announcing a new endpoint.
+            // If Zenoh reaches the same site, wait: it may only be slower to announce this new endpoint.
             let site = self.bridges.get(&node.participant);
             if site.is_some_and(|site| exports.shown.contains(&site_key(*site))) && self.waits_for_zenoh(guid, inputs) {
                 return None;
@@ -270,7 +269,7 @@ impl Imports {
         if remote.kind == Kind::Publisher && endpoint.type_hash != remote.type_hash {
             self.unchecked.insert(node.participant);
         }
-        let is_forwarded = node.is_forwarded || exports.has_forwarder && remote.kind == Kind::Publisher;
+        let is_forwarded = node.is_forwarded || (exports.has_forwarder && remote.kind == Kind::Publisher);
         let crosses = self.add_node(node.clone(), inputs) && self.count(node.participant, inputs);
         if !crosses {
             return Some(Ignored::Refused);
@@ -279,8 +278,9 @@ impl Imports {
         None
     }
 
+    /// Returns false if the node is new and exceeds a quota.
     fn add_node(&mut self, node: NodeKey, inputs: &Inputs<'_>) -> bool {
-        self.nodes.contains(&node) || self.count(node.participant, inputs) && self.nodes.insert(node)
+        self.nodes.contains(&node) || (self.count(node.participant, inputs) && self.nodes.insert(node))
     }
 
     /// Counts one more entity of a participant. Returns false if that would exceed a quota.

@@ -1,8 +1,8 @@
-//! Reports which calls and messages an interruption may have cost: a restart of the bridge, the replacement of
-//! a participant, or an outage that was longer than a lease.
+//! Determines which endpoints to warn about after an interruption: a restart of the bridge, the replacement of a
+//! participant, or an outage that was longer than a DDS lease.
 //!
-//! The requests and responses that were on their way have ended with the previous participant. The bridge can
-//! continue only some of those calls. Nor can it count the messages of a publisher that it has not seen.
+//! Requests, responses and messages in flight are lost then, and the bridge cannot count them. So the functions here
+//! return the text of a warning when a DDS endpoint with a local counterpart appears again.
 
 use crate::entity::Guid;
 use crate::exports::Export;
@@ -12,7 +12,7 @@ use shoal_rmw::{Durability, Gid, Kind};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
-/// A DDS endpoint that appears later than this after the interruption is taken for a new one.
+/// A DDS endpoint that appears later than this after the interruption counts as a new one.
 const REDISCOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 const CALLS: &str = "calls that were open or made during an interruption of DDS may get no response";
@@ -58,7 +58,7 @@ pub(crate) fn loss_of<'a>(remote: &Endpoint, mut locals: impl Iterator<Item = &'
 }
 
 impl Interruptions {
-    /// `exports` have lost their mirrors.
+    /// Records that the mirrors of `exports` were destroyed, by a restart or by the replacement of their participant.
     pub(crate) fn add(&mut self, now: Time, exports: &[(Gid, Export)]) {
         for (_, export) in exports {
             if let Export::Endpoint { name, endpoint, .. } = export {

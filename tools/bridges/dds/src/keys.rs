@@ -36,8 +36,8 @@ pub(crate) fn learn(context: &Context, exports: &[(Gid, Export)]) {
     }
 }
 
-/// Looks for the keys of a publisher that has left before it became an export. Its process may have taken the
-/// definition with it, so a type whose keys are not found stays undecided. `topic` is the name in the domain.
+/// Looks for the keys of a publisher that has left before it got a mirror. The definition may have vanished with its
+/// process, so a failed search is not recorded. `topic` is the name in the domain.
 pub(crate) fn learn_of_departed(context: &Context, topic: &str, publisher: &Endpoint) {
     if !supports_keys() || TYPES.lock().contains_key(&publisher.type_name) {
         return;

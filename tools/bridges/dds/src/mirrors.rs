@@ -16,7 +16,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Creating a DDS endpoint is slow. After this time of creating or removing mirrors, calls get their turn.
+/// Creating a DDS endpoint is slow. An update stops after this time, so that the main loop can serve calls.
 const TIME_SLICE: Duration = Duration::from_millis(100);
 
 /// The pause before the bridge tries again to create a mirror. DDS refuses an endpoint, for example, as long as another
@@ -26,7 +26,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// A mirror that exists, or that could not be created.
 struct Mirrored {
     export: Export,
-    /// The mirror is a client that calls in the way of Cyclone DDS.
+    /// The mirror is a client that uses the request format of Cyclone DDS.
     is_for_cyclone: bool,
     /// `None`: the mirror exists.
     failure: Option<Failure>,
@@ -81,7 +81,8 @@ impl Mirrors {
         })
     }
 
-    /// `in_use` are the names that DDS nodes use. Returns when to update again even if no graph changes.
+    /// Creates and removes mirrors for one time slice. `in_use` are the names that DDS nodes use. Returns the time at
+    /// which to update again even if no graph changes.
     pub(crate) fn update(
         &mut self,
         mut wanted: Vec<(Gid, Export)>,
@@ -106,9 +107,8 @@ impl Mirrors {
             let is_needed = match self.mirrored.get(gid) {
                 // The mirror of a client for the wrong vendor must not send, so it is replaced even if the time is up.
                 Some(mirrored) if is_for_cyclone.is_some_and(|wanted| wanted != mirrored.is_for_cyclone) => true,
-                Some(mirrored) => {
-                    mirrored.failure.as_ref().is_some_and(|failure| (failure.retry..end).contains(&now()))
-                }
+                Some(Mirrored { failure: Some(failure), .. }) => (failure.retry..end).contains(&now()),
+                Some(_) => false,
                 None => now() < end,
             };
             if is_needed {
@@ -132,7 +132,7 @@ impl Mirrors {
 
     /// Whether the replacement of a participant could separate a node from a peer.
     pub(crate) fn is_in_use(&self, index: usize) -> bool {
-        self.nodes.are_in(index) && self.participants.has_peers(index)
+        self.nodes.uses_participant(index) && self.participants.has_peers(index)
     }
 
     /// Replaces a participant, and returns the mirrors that the old one had. The next updates create them again.
@@ -172,11 +172,13 @@ impl Mirrors {
     fn replace(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool, routes: &mut Routes) {
         let has_warned = self.mirrored.get(&gid).is_some_and(|mirrored| mirrored.failure.is_some());
         self.remove(&gid, routes);
-        let created = self.create(gid, export, is_for_cyclone, routes);
-        if let Some(reason) = created.as_ref().err().filter(|_| !has_warned) {
-            log::warn!("cannot show {:?} on DDS for now: {}", export.name(), reason.to_string().escape_debug());
+        let mut failure = None;
+        if let Err(reason) = self.create(gid, export, is_for_cyclone, routes) {
+            if !has_warned {
+                log::warn!("cannot show {:?} on DDS for now: {}", export.name(), reason.to_string().escape_debug());
+            }
+            failure = Some(Failure { reason: reason.to_string(), retry: now() + RETRY_DELAY });
         }
-        let failure = created.err().map(|reason| Failure { reason: reason.to_string(), retry: now() + RETRY_DELAY });
         self.mirrored.insert(gid, Mirrored { export: export.clone(), is_for_cyclone, failure });
     }
 
@@ -193,9 +195,10 @@ impl Mirrors {
                 let service = Box::new(self.service(gid, node, endpoint)?);
                 routes.incoming_calls.add_service(gid, Endpoint { name: name.clone(), ..endpoint.clone() }, service);
             }
-            Kind::Client => routes
-                .outgoing_calls
-                .add_client(gid, new_caller(gid, node, endpoint, is_for_cyclone, self.inbox.clone())?),
+            Kind::Client => {
+                let caller = new_caller(gid, node, endpoint, is_for_cyclone, self.inbox.clone())?;
+                routes.outgoing_calls.add_client(gid, caller);
+            }
             Kind::Node => {}
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! The mirrors of local nodes, and the participants that have them.
+//! The mirrors of local nodes, and their assignment to the bridge's DDS participants. A node keeps its participant, and
+//! a new node goes to the participant with the fewest nodes.
 
 use crate::error::Result;
 use crate::fast_dds::DdsNode;
@@ -42,7 +43,7 @@ impl Nodes {
         self.participants.retain(|gid, _| !nodes.contains(gid));
     }
 
-    pub(crate) fn are_in(&self, index: usize) -> bool {
+    pub(crate) fn uses_participant(&self, index: usize) -> bool {
         self.participants.values().any(|other| *other == index)
     }
 
@@ -67,10 +68,13 @@ impl Nodes {
     pub(crate) fn record_departures(&mut self, is_living: impl Fn(&Gid) -> bool) {
         self.departed.retain(|_, (_, node)| node.strong_count() > 0);
         self.participants.retain(|gid, index| {
-            if let Some((name, node, _)) = self.mirrors.get(gid).filter(|_| !is_living(gid)) {
-                self.departed.insert(name.clone(), (*index, Arc::downgrade(node)));
+            let stays = is_living(gid);
+            if !stays {
+                if let Some((name, node, _)) = self.mirrors.get(gid) {
+                    self.departed.insert(name.clone(), (*index, Arc::downgrade(node)));
+                }
             }
-            is_living(gid)
+            stays
         });
     }
 

@@ -4,9 +4,9 @@
 //! participant, because ROS finds an endpoint's node through its participant. A replacement takes over the index and
 //! the nodes of a participant.
 //!
-//! After a discovery server was killed and restarted, Fast DDS takes the server's first messages for repetitions. So old
-//! participants may miss new ones, on both sides. Such a forgotten participant therefore keeps its nodes and their
-//! peers, as an old process would, and new nodes get a new participant.
+//! After a discovery server was killed and restarted, Fast DDS discards the server's first messages as duplicates. So
+//! old participants may miss new ones, on both sides. A participant that the server has *forgotten* like this keeps its
+//! nodes and their peers, as an old process would, and new nodes get a new participant.
 
 use crate::announcement;
 use crate::discovery::{own_participant, Discovery, Graph};
@@ -23,7 +23,7 @@ use shoal_bridge_core::time::{now, Time};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Each participant costs every peer a discovery of its own. So there is another one only for so many more nodes.
+/// Each peer has to discover each participant separately, so the bridge adds one only per this many nodes.
 const NODES_PER_PARTICIPANT: usize = 16;
 
 /// A peer with `ROS_STATIC_PEERS` looks only for the first four participants of a computer.
@@ -33,6 +33,7 @@ const MAX_PARTICIPANTS: usize = 4;
 const WARM_UP: Duration = Duration::from_secs(1);
 
 struct Entry {
+    /// Until this is dropped, the participant sends no datagrams, and peers cannot discover it.
     mute: Option<Mute>,
     _discovery: Discovery,
     /// Tells other bridges that the participant belongs to a bridge.
@@ -40,7 +41,7 @@ struct Entry {
     participant: Participant,
     id: ParticipantId,
     view: Graph,
-    /// From when the participant may take nodes. `None`: it does.
+    /// The earliest time at which the participant may take nodes. `None`: it has warmed up.
     warm_at: Option<Time>,
     is_forgotten: bool,
 }
@@ -59,7 +60,7 @@ pub(crate) struct Participants {
 }
 
 impl Participants {
-    /// Opens the participants for so many nodes. They send nothing until they are [unmuted](Self::unmute).
+    /// Opens enough participants for this many nodes. They send nothing until they are [unmuted](Self::unmute).
     pub(crate) fn open(factory: ParticipantFactory, site: Site, inbox: Inbox, nodes: usize) -> Result<Self> {
         let mut participants = Self {
             entries: Vec::new(),
@@ -89,7 +90,7 @@ impl Participants {
         for writer in own_node.writers(announcement::TOPIC)?.iter().filter(|it| it.guid.participant() == id) {
             add_announcement_writer(writer.guid);
         }
-        // Otherwise each participant would store and compare the endpoints of all the others.
+        // The participants ignore each other, or each would store and match the endpoints of all the others.
         for earlier in add_own(id) {
             own_node.ignore(earlier)?;
         }
@@ -101,19 +102,11 @@ impl Participants {
         if index == 0 {
             *self.first_node.lock() = Some(own_node.clone());
         }
-        Ok(Entry {
-            _discovery,
-            own_node,
-            participant,
-            id,
-            view: Graph::empty(),
-            mute,
-            warm_at: None,
-            is_forgotten: false,
-        })
+        let view = Graph::empty();
+        Ok(Entry { _discovery, own_node, participant, id, view, mute, warm_at: None, is_forgotten: false })
     }
 
-    /// Adds participants if there are too few for so many nodes.
+    /// Adds participants until there are enough for this many nodes. A new one stays muted only if all others are.
     pub(crate) fn grow(&mut self, nodes: usize) {
         while self.entries.len() < nodes.div_ceil(NODES_PER_PARTICIPANT).min(self.limit) {
             match self.open_participant(self.entries.len()) {
@@ -141,7 +134,7 @@ impl Participants {
         }
     }
 
-    /// Makes each participant announce its nodes, which it does whenever it gets or loses an endpoint.
+    /// Makes each participant publish its node list again, by creating and dropping a temporary writer.
     pub(crate) fn announce_again(&self) -> Result<()> {
         self.entries.iter().try_for_each(|entry| own_participant(&entry.own_node).map(drop))
     }
@@ -175,8 +168,8 @@ impl Participants {
         self.entries.len()
     }
 
-    /// The indices of the participants that take new nodes. A node expects that its first message reaches the
-    /// subscriptions that it sees, so its participant has to know them.
+    /// The indices of the participants that accept new nodes. A node expects its first message to reach the
+    /// subscriptions that it sees, so a participant warms up until it has discovered all of them.
     pub(crate) fn open_for_nodes(&mut self, now: Time) -> Vec<usize> {
         for entry in &mut self.entries {
             entry.warm_at.take_if(|warm_at| *warm_at <= now && self.views.is_complete(&entry.view));
@@ -218,7 +211,8 @@ impl Participants {
 
     /// The merged graph, if it may have changed since the last call.
     pub(crate) fn new_graph(&mut self, now: Time) -> Option<Graph> {
-        if !std::mem::take(&mut self.has_new_view) && self.graph_due().is_none_or(|due| now < due) {
+        let has_new_view = std::mem::take(&mut self.has_new_view);
+        if !has_new_view && self.graph_due().is_none_or(|due| now < due) {
             return None;
         }
         Some(self.views.merge(now, &Vec::from_iter(self.entries.iter().map(|entry| &entry.view))))

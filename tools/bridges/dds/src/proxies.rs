@@ -1,4 +1,5 @@
-//! Creates and removes the proxies in the domain, until they match the graph on DDS.
+//! Creates and removes the proxies in the domain, until they match the [`Imports`] from DDS. Also delivers the data of
+//! senders that left before they got a proxy, and reports topics that move between the Zenoh bridge and this one.
 
 use crate::discovery::Graph;
 use crate::entity::Guid;
@@ -62,13 +63,13 @@ impl Proxies {
                 log::warn!("cannot show the node {:?} in the domain: {reason}", key.name);
             }
         }
-        // An endpoint that changes is removed first. Otherwise new readers come before old ones go, so that a forwarded
-        // latched writer keeps its history when one reader replaces another.
+        // Remove changed endpoints first, then add, and remove departed ones last. With that order, a forwarded latched
+        // writer keeps its history when one reader replaces another.
         let (changed, gone): (Vec<_>, Vec<_>) = (before.endpoints.iter())
             .filter(|(guid, import)| imports.endpoints.get(guid) != Some(import))
             .partition(|(guid, _)| imports.endpoints.contains_key(guid));
         for (guid, Import { endpoint, .. }) in changed {
-            // A reader's new relay takes the place of the old one, with the messages that wait for the reader.
+            // A reader's old relay is not removed but replaced, so that the messages that wait for the reader stay.
             let has_only_new_node =
                 endpoint.kind == Kind::Subscription && imports.endpoints[guid].endpoint == *endpoint;
             if !has_only_new_node {
@@ -91,15 +92,15 @@ impl Proxies {
         self.imports = imports;
     }
 
-    /// `None`: the reader's node is not shown.
+    /// Adds a reader's relay, hidden if there is no `node`. A reader taken over from Zenoh also gets recent messages.
     fn add_reader(&self, guid: Guid, node: Option<&Arc<Node>>, reader: &Endpoint, routes: &mut Routes) -> Result<()> {
-        let left =
-            self.left_since.get(&guid).filter(|_| self.imports.timestamping_bridges.contains(&guid.participant()));
+        let can_deduplicate = self.imports.timestamping_bridges.contains(&guid.participant());
+        let left = if can_deduplicate { self.left_since.get(&guid) } else { None };
         let since = left.map(|left| (now() - REPEAT_WINDOW).max(*left));
         routes.outward.add_reader(guid, node, reader, self.view.to_network(reader.kind, &reader.name), since)
     }
 
-    /// The proxy of an expected reader has replaced its hidden relay by now, if the reader has got one.
+    /// Adds and removes the hidden relays of readers that get messages without a proxy. A proxy replaces such a relay.
     fn follow_expected_readers(&self, before: &Imports, imports: &Imports, routes: &mut Routes) {
         for (guid, reader) in &before.expected_readers {
             if !imports.expected_readers.contains_key(guid) && !imports.endpoints.contains_key(guid) {
@@ -135,7 +136,7 @@ impl Proxies {
     /// Publishes the messages of writers that have left again before they got a proxy.
     pub(crate) fn deliver_last_messages(&self, graph: &Graph, exports: &Exports, routes: &mut Routes) {
         for (writer, endpoint) in routes.inward.waiting_writers(graph.read_at) {
-            if graph.endpoints.iter().any(|(guid, _)| *guid == writer) {
+            if graph.has(writer) {
                 continue;
             }
             let Some(key) = self.imports.fallback_node(writer.participant(), &endpoint, exports) else {
@@ -143,10 +144,9 @@ impl Proxies {
                 continue;
             };
             self.warn_if_forwarding(&endpoint);
-            let node = new_node(&self.context, &key);
-            if let Err(reason) =
-                node.and_then(|node| routes.inward.add_writer(now(), writer, &node, &endpoint, false, None))
-            {
+            let is_forwarded = false;
+            let add = |node| routes.inward.add_writer(now(), writer, &node, &endpoint, is_forwarded, None);
+            if let Err(reason) = new_node(&self.context, &key).and_then(add) {
                 losses::warn(now(), &endpoint.name, &format!("the last messages of a publisher are lost: {reason}"));
             }
             routes.inward.remove_writer(writer, &endpoint.name);
@@ -160,14 +160,13 @@ impl Proxies {
             let is_listed = graph.endpoints.iter().any(|(guid, endpoint)| {
                 guid.participant() == participant && endpoint.kind == Kind::Client && endpoint.name == dds_name
             });
-            let Some(key) = self.imports.fallback_node(participant, &client, exports).filter(|_| !is_listed) else {
+            if is_listed {
                 continue;
-            };
+            }
+            let Some(key) = self.imports.fallback_node(participant, &client, exports) else { continue };
             self.warn_if_forwarding(&client);
-            let node = new_node(&self.context, &key);
-            if let Err(reason) =
-                node.and_then(|node| routes.incoming_calls.add_temporary_client(now, participant, &node, &client))
-            {
+            let add = |node| routes.incoming_calls.add_temporary_client(now, participant, &node, &client);
+            if let Err(reason) = new_node(&self.context, &key).and_then(add) {
                 log::warn!("cannot pass on a request to {:?}: {reason}", client.name);
             }
         }
@@ -194,7 +193,8 @@ impl Proxies {
     fn add(&mut self, guid: Guid, Import { node, endpoint, is_forwarded, key }: &Import, routes: &mut Routes) {
         let added = self.node(node).and_then(|node| match endpoint.kind {
             Kind::Publisher => {
-                let key = key.filter(|_| self.imports.timestamping_bridges.contains(&guid.participant()));
+                let can_deduplicate = self.imports.timestamping_bridges.contains(&guid.participant());
+                let key = if can_deduplicate { *key } else { None };
                 let names = key.and_then(|key| self.handover.message_names(key, history(&endpoint.qos) > 0));
                 routes.inward.add_writer(now(), guid, &node, endpoint, *is_forwarded, names)
             }
@@ -227,7 +227,7 @@ impl Proxies {
 const LOST_IN_HANDOVER: &str =
     "DDS has taken over, and the messages between the last one through Zenoh and the first one through DDS may be lost";
 
-/// Reports the topics that move between the bridges, as far as their messages may suffer.
+/// Logs the topics that move between the bridges, with a warning if messages may be lost or repeated.
 fn report_handovers(before: &Imports, imports: &Imports) {
     let directions = [(before, imports, false), (imports, before, true)];
     for (shown, left, is_to_dds) in directions {
@@ -236,8 +236,10 @@ fn report_handovers(before: &Imports, imports: &Imports) {
         let moved: Vec<_> = moved.filter(|(_, endpoint)| endpoint.kind == Kind::Publisher).collect();
         let topics: BTreeSet<_> = moved.iter().map(|(_, endpoint)| &endpoint.name).collect();
         let Some(first) = topics.first() else { continue };
-        for topic in topics.iter().filter(|_| is_to_dds) {
-            losses::add_to_status(LossCause::Interruption, now(), topic, LOST_IN_HANDOVER);
+        if is_to_dds {
+            for topic in &topics {
+                losses::add_to_status(LossCause::Interruption, now(), topic, LOST_IN_HANDOVER);
+            }
         }
         let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
         if moved.iter().any(|(guid, _)| !shown.timestamping_bridges.contains(&guid.participant())) {

@@ -24,13 +24,13 @@ use std::time::Duration;
 /// How often the bridge checks during a [`Startup`] whether the writers have their histories.
 const STARTUP_POLL: Duration = Duration::from_millis(5);
 
-/// A latched publisher that is faster than the bridge would otherwise keep it off DDS forever.
+/// Limits a [`Startup`]. A latched publisher that is faster than the bridge would otherwise prolong it forever.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A participant stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
 /// get these old messages as new ones, even if it is volatile.
 struct Startup {
-    /// Lives until the histories are written. `None`: some writers do not exist yet.
+    /// A token that is dropped once the histories are written. `None`: some writers do not exist yet.
     writing: Option<Weak<()>>,
     deadline: Time,
 }
@@ -53,7 +53,7 @@ impl Reconnection {
         Self { startup: Some(Startup::begin()), interruptions }
     }
 
-    /// Shows the bridge on DDS as soon as that is safe. Returns when to check again.
+    /// Ends the [`Startup`] as soon as that is safe. Returns the time at which to check again.
     pub(crate) fn finish_startup(&mut self, mirrors: &mut Mirrors, routes: &Routes) -> Option<Time> {
         let startup = self.startup.as_mut()?;
         if startup.writing.is_none() && mirrors.has_latched_writers {
@@ -85,7 +85,8 @@ impl Reconnection {
         }
     }
 
-    /// Handles the interruptions that the graph does not show. Returns whether the mirrors need an update.
+    /// Handles the peers that have forgotten the bridge although they stayed in its graph. A participant that a
+    /// discovery server has forgotten is replaced once nothing uses it. Returns whether the mirrors need an update.
     pub(crate) fn review_rediscoveries(
         &mut self,
         graph: &Graph,
@@ -104,7 +105,7 @@ impl Reconnection {
                 "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes that \
                  ran before may miss new ones until they are restarted, as on Fast DDS"
             );
-            // The server has passed no later node on to any peer.
+            // No peer has learnt of the nodes that were added after the server's last acknowledgement, so move those.
             mirrors.move_new_nodes(index, last_confirmed, routes);
             is_newly_forgotten = true;
         }
@@ -117,14 +118,14 @@ impl Reconnection {
         Ok(is_newly_forgotten || !unused.is_empty())
     }
 
-    /// Makes DDS use a network address that this computer has got.
+    /// Makes DDS use a new network address of this computer.
     pub(crate) fn use_new_address(
         &mut self,
         address: Ipv4Addr,
         mirrors: &mut Mirrors,
         routes: &mut Routes,
     ) -> Result<()> {
-        // A new participant needs the update too, because Fast DDS keeps one list of interfaces for the process.
+        // Update even if the participants are then replaced: Fast DDS keeps one list of interfaces for the process.
         if mirrors.participants.update_addresses().is_ok() && !has_interface_list() {
             log::info!("DDS now also uses the address {address}");
             return Ok(());
@@ -139,7 +140,7 @@ impl Reconnection {
         mirrors: &mut Mirrors,
         routes: &mut Routes,
     ) -> Result<bool> {
-        // A forgotten participant may miss new peers, and keep those that have left.
+        // The comparison is unreliable while a participant is forgotten: it may miss new peers, and keep departed ones.
         if !mirrors.participants.forgotten().is_empty() {
             return Ok(false);
         }
@@ -157,7 +158,7 @@ impl Reconnection {
     }
 }
 
-/// Reports the possible losses at the peers that had let the lease of the bridge end, and continues the calls to them.
+/// For peers at which the bridge's lease had expired: reports the possible losses, and continues the calls to them.
 fn resume_calls(peers: &HashSet<ParticipantId>, imports: &Imports, mirrors: &Mirrors, routes: &mut Routes) {
     let imports = imports.endpoints.iter();
     for (_, Import { endpoint, .. }) in imports.filter(|(guid, _)| peers.contains(&guid.participant())) {

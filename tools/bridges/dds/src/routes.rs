@@ -19,7 +19,7 @@ use shoal_bridge_core::time::{least, now, Time};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A request waits this long after a new reader, so that the service's node has matched that reader if it publishes.
+/// A node may subscribe, then ask a service to publish. So requests wait this long for a new reader to be matched.
 const READER_DISCOVERY: Duration = Duration::from_millis(10);
 
 pub(crate) struct Routes {
@@ -87,7 +87,7 @@ impl Routes {
         incoming_calls.expire(now());
         outgoing_calls.expire(now());
         incoming_calls.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_acknowledged(client));
-        // Another bridge repeats its requests itself, and a server on DDS may have got the request.
+        // Do not fail a missed request if its client is a bridge, which repeats it, or if a DDS server may have it.
         incoming_calls.continue_interrupted(now(), |client, service| {
             imports.bridges.contains_key(&client.participant()) || outgoing_calls.service(service).is_some()
         });

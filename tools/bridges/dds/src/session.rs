@@ -1,6 +1,7 @@
 //! The state of an active bridge. It keeps the mirrors and proxies in step with the two graphs: see [`Session::sync`].
 //!
-//! The data crosses through the [`Routes`], and [`Reconnection`] deals with interruptions.
+//! [`Exports`] and [`Imports`] decide what should exist, and [`Mirrors`] and [`Proxies`] create it. The data crosses
+//! through the [`Routes`], [`Reconnection`] handles interruptions, and [`Failover`] stands in for a silent Zenoh link.
 
 use crate::checkpoint::Checkpoint;
 use crate::discovery::Graph;
@@ -110,7 +111,7 @@ impl Session {
         })
     }
 
-    /// Handles the events of other threads. Returns whether a [`sync`](Self::sync) is due, and when there is more to do.
+    /// Handles the events of other threads. Returns whether a [`sync`](Self::sync) is due, and when to call again.
     pub(crate) fn handle_events(&mut self) -> (bool, Option<Time>) {
         let Routes { outward, inward, incoming_calls, outgoing_calls, .. } = &mut self.routes;
         let (mut has_new_graph, mut handled) = (false, 0);
@@ -159,7 +160,7 @@ impl Session {
         self.routes.outgoing_calls.has_unsent()
     }
 
-    /// Sends the requests of local clients, and returns when there is more to do. The caller has mirrored the
+    /// Sends the requests of local clients, and returns the time of the next call. The caller has mirrored the
     /// subscriptions that were created before these requests.
     pub(crate) fn send_requests(&mut self) -> Option<Time> {
         self.routes.send_requests(self.mirrors.newest_reader)
@@ -175,6 +176,7 @@ impl Session {
         self.humble_peers.review(now(), &self.graph, &self.mirrors.participants);
     }
 
+    /// Tells the Zenoh bridge which endpoints DDS can reach, so that it hands them over when its link is lost.
     fn announce_reachable(&mut self) {
         let keys = self.proxies.imports.keys_behind(|peer| ACKNOWLEDGEMENTS.lock().is_reachable(now(), peer));
         self.proxies.handover.announce(keys);
@@ -206,17 +208,20 @@ impl Session {
         let start = now();
         let (site, failover) = (member.site, &self.failover);
         let imports = Imports::of(&Inputs { now: start, options, site, graph, exports, failover, before });
+        // Log the problems that are new since the previous decision.
         for (participant, excess) in imports.excesses.difference(&before.excesses) {
             self.rejections.exceed(&peer_name(*participant), *excess);
         }
         for peer in imports.unchecked.difference(&before.unchecked) {
             log::warn!("{}: {UNCHECKED_TYPES}", peer_name(*peer));
         }
-        if let Some(node) = imports.forwarded_twice(exports).filter(|_| !self.has_warned_of_forwarder) {
-            self.has_warned_of_forwarder = true;
-            log::warn!(
-                "this bridge forwards the node {node:?}, and another bridge shows it on DDS too. {TWO_FORWARDERS}"
-            );
+        if !self.has_warned_of_forwarder {
+            if let Some(node) = imports.forwarded_twice(exports) {
+                self.has_warned_of_forwarder = true;
+                log::warn!(
+                    "this bridge forwards the node {node:?}, and another bridge shows it on DDS too. {TWO_FORWARDERS}"
+                );
+            }
         }
         self.reconnection.report_interruptions(before, &imports, exports);
         let known = before.troubles();
@@ -237,7 +242,7 @@ impl Session {
     }
 
     /// Sends the requests of clients that have left before the bridge saw them, through the bridge's own node. That is
-    /// left out if a rule might deny such a client's node, or if the client might have belonged to another bridge.
+    /// skipped if a rule might deny such a client's node, or if the client might have belonged to another bridge.
     fn mirror_departed_clients(&mut self, entries: &[Detail], options: &Options) {
         let outgoing_calls = &mut self.routes.outgoing_calls;
         for (gid, name) in outgoing_calls.clients_without_mirror() {
@@ -253,13 +258,8 @@ impl Session {
                 qos: Qos { depth: CALL_DEPTH, ..service.qos },
                 ..service.clone()
             };
-            match new_caller(
-                gid,
-                self.mirrors.participants.own_node(),
-                &client,
-                guid.participant().is_cyclone(),
-                self.inbox.clone(),
-            ) {
+            let node = self.mirrors.participants.own_node();
+            match new_caller(gid, node, &client, guid.participant().is_cyclone(), self.inbox.clone()) {
                 Ok(caller) => {
                     outgoing_calls.add_client(gid, caller);
                     outgoing_calls.remove_client(now(), &gid);
@@ -274,13 +274,13 @@ impl Session {
         !self.routes.outgoing_calls.clients_without_mirror().is_empty()
     }
 
-    /// Makes DDS use a network address that this computer has got. A [`sync`](Self::sync) has to follow.
+    /// Makes DDS use a new network address of this computer. A [`sync`](Self::sync) has to follow.
     pub(crate) fn use_new_address(&mut self, address: Ipv4Addr) -> Result<()> {
         self.reconnection.use_new_address(address, &mut self.mirrors, &mut self.routes)
     }
 
     /// Tells DDS that an interface is gone, so that DDS joins its multicast group again if the adapter is replugged.
-    /// That is not done for an interface that is only down, because peers would not reach it for a second longer.
+    /// Do not call this for an interface that is only down: peers would need a second longer to reach it again.
     pub(crate) fn forget_interface(&self) {
         // After a failure here, `use_new_address` fails too, and replaces the participants.
         let _ = self.mirrors.participants.update_addresses();

@@ -1,4 +1,4 @@
-//! Merges the graphs that the bridge's participants see.
+//! Merges the views of the DDS graph that the bridge's participants have.
 //!
 //! A local node that sees a proxy expects its messages to get through. So a new endpoint enters the merged graph when
 //! all participants know it, and leaves when none does. A participant that keeps missing a peer counts as partitioned
@@ -23,9 +23,9 @@ pub(crate) struct Views {
     merged: HashSet<Guid>,
     /// The endpoints that wait for a participant to know them, and since when.
     held: HashMap<Guid, Time>,
-    /// By the index of the view and the peer that it lacks: since when.
+    /// Since when each view (by its index) has lacked a peer that another view has.
     missed: HashMap<(usize, ParticipantId), Time>,
-    /// The peers for which a participant was reported as partitioned. Such a peer may accept only some participants.
+    /// The peers that were already reported. A peer may accept only some participants, so it is reported only once.
     reported: HashSet<ParticipantId>,
 }
 
@@ -36,7 +36,9 @@ impl Views {
         for view in views {
             graph.read_at = graph.read_at.min(view.read_at);
             for (guid, endpoint) in &view.endpoints {
-                if *counts.entry(*guid).and_modify(|count| *count += 1).or_insert(1) == 1 {
+                let count = counts.entry(*guid).or_default();
+                *count += 1;
+                if *count == 1 {
                     graph.endpoints.push((*guid, endpoint.clone()));
                 }
             }
@@ -57,7 +59,7 @@ impl Views {
             enters
         });
         if !self.held.is_empty() {
-            // An incomplete graph does not prove that a writer has left.
+            // Callers treat a writer as gone if it sent before `read_at` and is not listed. A held one must not count.
             graph.read_at = Time::default();
         }
         self.merged = graph.endpoints.iter().map(|(guid, _)| *guid).collect();

@@ -38,7 +38,7 @@ pub(crate) trait Writer: Send {
     fn route(&self, reader: &Guid) -> Route;
     /// An address from which datagrams of the reader have come.
     fn host(&self, reader: &Guid) -> Option<IpAddr>;
-    /// The hosts that miss messages because the last one has found their links behind, each with the number of those.
+    /// For each host whose link is behind: how many messages the send queues skipped during the last write.
     fn skipped(&self) -> BTreeMap<IpAddr, u64>;
     /// Reads the acknowledgements of these readers.
     fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Review;
@@ -52,7 +52,7 @@ pub(crate) trait Writer: Send {
     fn restrict_next(&mut self, recipients: Recipients);
     /// Decides whether a reader that was not among the [`Recipients`] gets the restricted messages.
     fn add_to_restrictions(&self, reader: Guid, is_included: bool);
-    /// When a reader has last matched or left, after the writer was created.
+    /// When a reader last matched or left, not counting the matches during the writer's creation.
     fn last_match(&self) -> Option<Time>;
     fn assert_liveliness(&self) -> Result<()>;
     /// Why the next message should wait. `None`: a link of the last message is free. A throttled writer gives up

@@ -53,7 +53,7 @@ impl Listener {
         while count > 0 {
             drop(pending);
             if let Some(take) = &mut *self.take.lock() {
-                // A client's take also returns false when it has discarded the reply to another client.
+                // Try at least `count` times: a client's take also returns false if it drops another client's reply.
                 let mut tries = 1;
                 while take() || tries < count {
                     tries += 1;

@@ -28,9 +28,9 @@ const IGNORE_2: &str =
     "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_participantERKNS_8fastrtps4rtps16InstanceHandle_tE";
 const IGNORE_3: &str = "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_participantERKNS0_4rtps16InstanceHandle_tE";
 
-/// A reader asks for lost messages only after a heartbeat, by default every 3 seconds. A longer period repairs large
-/// messages too late on a cable, and a shorter one sends more needless copies through a slow router. A writer sends
-/// heartbeats only while a message is unacknowledged.
+/// A reader requests lost messages only after a heartbeat, by default every 3 seconds. A period above this one repairs
+/// large messages too late on a wired link, and a shorter one sends more needless copies through a slow router. A
+/// writer sends heartbeats only while a message is unacknowledged.
 const HEARTBEAT_NANOS: u32 = 40_000_000;
 
 /// How long a writer collects requests before it retransmits. During Fast DDS's default of 5 ms, a fast link would idle.
@@ -76,7 +76,7 @@ pub(super) fn use_short_fragments(topic: &str) -> Result<()> {
 /// A writer cuts its messages into datagrams of this size. It adds no heartbeats to them: a reader would ask for all
 /// fragments that are still on their way, and the retransmissions would flood a router.
 fn load_writer_profile(attributes: &str, datagram_size: usize) -> Result<()> {
-    // SAFETY: the function is not called.
+    // SAFETY: the function is not called. Its presence only reveals the version.
     let is_version_2 = unsafe { function::<unsafe extern "C" fn()>(IGNORE_2) }.is_ok();
     let period = if is_version_2 { "heartbeatPeriod" } else { "heartbeat_period" };
     let delay = if is_version_2 { "nackResponseDelay" } else { "nack_response_delay" };
@@ -112,7 +112,7 @@ impl DdsNode {
     }
 
     /// Makes the participant use the network interfaces that exist now. Fast DDS does that when its QoS is set, even to
-    /// the same value. Its endpoints stay matched.
+    /// the same value. The endpoints stay matched.
     pub(crate) fn update_interfaces(&self) -> Result<()> {
         let participant = self.native_participant()?;
         // SAFETY: the results are a reference and a 32-bit code in all versions. No other thread changes the QoS.

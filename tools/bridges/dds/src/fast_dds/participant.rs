@@ -1,4 +1,5 @@
-//! A DDS participant of the bridge, its nodes, and its view of the DDS graph.
+//! A DDS participant of the bridge, its nodes, and its view of the DDS graph, as safe wrappers of the RMW API of
+//! `rmw_fastrtps_cpp` (the plugin).
 
 use super::interposition::checks::Setup;
 use super::plugin::{c_string, other_distribution, string, Handle, Plugin};
@@ -13,7 +14,7 @@ use std::ptr::null_mut;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// The participants that this process has or had. Nothing that comes from them is for the bridge.
+/// The participants that this process has or had. The bridge ignores their endpoints and messages.
 static OWN: RwLock<Vec<ParticipantId>> = RwLock::new(Vec::new());
 
 pub(crate) fn is_own(participant: ParticipantId) -> bool {
@@ -107,7 +108,7 @@ impl Participant {
 
 /// Fails if the plugin belongs to another distribution of ROS 2, in which the options have another layout.
 fn default_options(plugin: &Plugin) -> Result<sys::rmw_init_options_t> {
-    // The plugin may write more than the options of this distribution hold.
+    // The options of another distribution may be larger, so the plugin gets room for several.
     let mut room = [sys::rmw_init_options_t::default(); 4];
     // SAFETY: the options are zeroed, as the plugin requires.
     let allocator = unsafe {
@@ -115,6 +116,7 @@ fn default_options(plugin: &Plugin) -> Result<sys::rmw_init_options_t> {
         plugin.check(plugin.0.rmw_init_options_init(room.as_mut_ptr(), allocator))?;
         allocator
     };
+    // If the layouts differ, the allocator is not where this build expects it.
     let address = |allocator: sys::rcutils_allocator_t| allocator.allocate.map(|function| function as usize);
     if address(room[0].allocator) != address(allocator) {
         return Err(other_distribution());
@@ -141,17 +143,13 @@ pub(crate) struct Discovered {
 impl DdsNode {
     /// The DDS names of all topics, such as `rt/chatter`.
     pub(crate) fn topics(&self) -> Result<Vec<String>> {
-        let (rmw, mut found) = (&self.plugin.0, sys::rmw_names_and_types_t::default());
+        let (rmw, no_demangle, mut found) = (&self.plugin.0, true, sys::rmw_names_and_types_t::default());
         // SAFETY: `found` is zeroed, as the plugin requires. After a success it holds `size` C strings, which are copied
         // before they are freed.
         unsafe {
             let mut allocator = rmw.rcutils_get_default_allocator();
-            self.plugin.check(rmw.rmw_get_topic_names_and_types(
-                self.handle.get(),
-                &mut allocator,
-                true,
-                &mut found,
-            ))?;
+            let code = rmw.rmw_get_topic_names_and_types(self.handle.get(), &mut allocator, no_demangle, &mut found);
+            self.plugin.check(code)?;
             let names = (0..found.names.size).map(|index| string(*found.names.data.add(index))).collect();
             self.plugin.check(rmw.rmw_names_and_types_fini(&mut found)).map(|()| names)
         }

@@ -22,15 +22,15 @@ pub(crate) struct Plugin(pub(super) sys::Functions);
 pub(crate) fn prepare_environment() {
     // A discovery server tells a plain client only of matching endpoints, but the bridge has to show the whole graph.
     set_default("ROS_SUPER_CLIENT", "TRUE");
-    // Shared memory would bypass the send queues. Fast DDS also uses it for each peer with the same ID of its computer,
-    // such as a container with the host's network, or an equal robot that has started before its Wi-Fi.
+    // Disable the shared-memory transport, which would bypass the send queues. Fast DDS would also use it for each peer
+    // with the same host ID, such as a container with the host's network, or a twin robot that started without Wi-Fi.
     set_default("FASTDDS_BUILTIN_TRANSPORTS", "UDPv4");
     // The plugin's calls of its own `rmw_` functions would go to a preloaded RMW.
     if let Ok(preloaded) = std::env::var("LD_PRELOAD") {
         let others: Vec<_> = preloaded.split([':', ' ']).filter(|library| !library.contains("librmw_")).collect();
         std::env::set_var("LD_PRELOAD", others.join(":"));
     }
-    // A service manager starts the installed program without the setup file of ROS 2.
+    // A service manager does not source the setup file of ROS 2, so add the installation's library folders.
     let installed = std::env::current_exe().ok().and_then(|program| Some(program.parent()?.parent()?.join("lib")));
     if let Some(lib) = installed.filter(|lib| lib.join(PLUGIN).exists()) {
         let given = std::env::var_os("LD_LIBRARY_PATH").unwrap_or_default();

@@ -10,7 +10,7 @@ const SECOND: u64 = 1_000_000_000;
 const INFINITE_SECONDS: u64 = i32::MAX as u64;
 
 pub(super) fn to_rmw(Endpoint { name, qos, .. }: &Endpoint) -> sys::rmw_qos_profile_t {
-    // Zero selects the default of Fast DDS, which is infinite.
+    // A duration that is too long becomes zero, which selects the default of Fast DDS: infinite.
     let time = |nanos: i64| {
         let nanos = Some(nanos.unsigned_abs()).filter(|nanos| nanos / SECOND < INFINITE_SECONDS).unwrap_or(0);
         sys::rmw_time_t { sec: nanos / SECOND, nsec: nanos % SECOND }

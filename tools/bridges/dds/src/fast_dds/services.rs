@@ -1,4 +1,4 @@
-//! DDS services and clients, which identify calls in the way of Fast DDS.
+//! Safe wrappers of the services and clients of `rmw_fastrtps_cpp` (the plugin), with serialized payloads.
 
 use super::interposition::{sockets, type_support};
 use super::listener::Listener;

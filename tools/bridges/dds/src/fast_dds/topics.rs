@@ -1,4 +1,7 @@
-//! DDS writers and readers. An endpoint whose name does not begin with `/` uses that name on DDS as it is.
+//! DDS writers and readers of serialized messages, as safe wrappers of `rmw_fastrtps_cpp` (the plugin).
+//!
+//! A writer also combines the readers' acknowledgements ([`Deliveries`]) with the state of the send queues, to decide
+//! how each message is sent and when to pause. A name that does not begin with `/` is used on DDS unchanged.
 
 use super::interposition::sockets::{self, with_queues, ACKNOWLEDGEMENTS};
 use super::interposition::type_support;
@@ -24,8 +27,8 @@ use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
 use std::sync::Arc;
 
-/// More unacknowledged bytes may overflow a reader's socket, which has 212,992 bytes by default. A periodic heartbeat
-/// would repair that too late for a camera of depth 1.
+/// Beyond this many unacknowledged bytes, a heartbeat follows each message at once. A reader's socket (212,992 bytes by
+/// default) may overflow then, and the periodic heartbeat would trigger the repair too late for a camera of depth 1.
 const MAX_BYTES_WITHOUT_HEARTBEAT: u64 = 100_000;
 
 type Callback = Box<dyn Fn() + Send + Sync>;
@@ -63,7 +66,7 @@ pub(crate) struct DdsWriter {
     is_latched: bool,
     last_message: Transmission,
     was_large: bool,
-    /// Those of the last write, and those of the last review.
+    /// The readers passed to the last `write`, and those passed to the last `review_deliveries`.
     readers: Vec<Guid>,
     reliable_readers: Vec<Guid>,
     skipped: BTreeMap<IpAddr, u64>,
@@ -84,16 +87,10 @@ impl DdsWriter {
         let keys = keys::of(&endpoint.type_name);
         let ty = type_support::message(&endpoint.type_name, endpoint.type_hash, keys.is_some());
         // SAFETY: the node is valid, the type support is never freed, and the plugin copies the other arguments.
-        let handle = type_support::with_keys(&keys, || unsafe {
-            rmw.rmw_create_publisher(
-                node.handle.get(),
-                ty,
-                name.as_ptr(),
-                &qos,
-                &rmw.rmw_get_default_publisher_options(),
-            )
-        });
-        let handle = node.plugin.created(handle)?;
+        let handle = node.plugin.created(type_support::with_keys(&keys, || unsafe {
+            let options = rmw.rmw_get_default_publisher_options();
+            rmw.rmw_create_publisher(node.handle.get(), ty, name.as_ptr(), &qos, &options)
+        }))?;
         let mut gid = sys::rmw_gid_t::default();
         // SAFETY: the publisher is valid.
         node.plugin.check(unsafe { rmw.rmw_get_gid_for_publisher(handle.get(), &mut gid) })?;
@@ -122,7 +119,7 @@ impl DdsWriter {
         let (plugin, mut event) = (self.node.plugin, sys::rmw_event_t::default());
         let (last_match, creator) = (self.last_match.clone(), std::thread::current().id());
         let callback = move || {
-            // The readers that DDS already knows are reported to the thread that creates the writer.
+            // Matches on the creating thread are readers that DDS knew before the writer existed. They are not new.
             if std::thread::current().id() != creator {
                 *last_match.lock() = Some(now());
             }
@@ -137,7 +134,7 @@ impl DdsWriter {
         }
     }
 
-    /// How a message of this length may go to these readers. A host gets long datagrams only if all its readers can.
+    /// Which hosts get long datagrams (all their readers must be lossless), and which readers get a heartbeat at once.
     fn good_links(&self, now: Time, length: usize, readers: &[Guid]) -> GoodLinks {
         let mut good = GoodLinks::default();
         let (lossless, others): (Vec<_>, Vec<_>) = readers.iter().partition(|it| self.deliveries.is_lossless(now, it));
@@ -151,14 +148,15 @@ impl DdsWriter {
         good
     }
 
-    /// On an overloaded link, only the newest of large messages is worth its time. A latched history stays whole.
+    /// How many messages a send queue keeps. In an overload that is only the newest large one, unless the topic is
+    /// latched. `None`: the writer replaces no message, or encryption hides the sequence numbers.
     fn depth(&self, is_large: bool) -> Option<Depth> {
         let of_writer = self.deliveries.depth;
         let in_overload = if is_large && !self.is_latched { 1 } else { of_writer };
         (of_writer != u64::MAX && !self.node.setup.is_secured).then_some(Depth { of_writer, in_overload })
     }
 
-    /// `is_final`: a reliable reader does not get a skipped message when it asks.
+    /// Counts the messages that the send queues skipped. Unless `is_final`, reliable readers still get them on request.
     fn record_skipped(&mut self, is_final: bool) {
         self.skipped.clear();
         for reader in self.readers.iter().filter(|reader| is_final || !self.reliable_readers.contains(reader)) {
@@ -252,7 +250,7 @@ impl Writer for DdsWriter {
         if !is_throttled {
             return sockets::is_congested(&self.last_message, |_| true).then_some(Congestion::Backlog);
         }
-        // Fast DDS also sends to those addresses of a reader that lead nowhere, such as that of its Docker network.
+        // List the free hosts, not the busy ones: Fast DDS also sends to a reader's dead addresses, such as Docker's.
         let free_hosts = &hosts_of(&self.readers) - &hosts_of(self.deliveries.busy_readers(now));
         if !sockets::is_congested(&self.last_message, |host| free_hosts.contains(&host)) {
             return None;

@@ -1,4 +1,4 @@
-//! Ends the worker if a take never returns, so that the supervisor starts a new one.
+//! Aborts the worker if an `rmw_take` from Fast DDS never returns, so that the supervisor starts a new one.
 //!
 //! A take runs in the thread of Fast DDS that receives all topics, so the main loop may notice nothing. history.cc
 //! describes a known cause.

@@ -1,11 +1,11 @@
-//! The responses that the action clients on DDS may still wait for.
+//! Tracks the responses that action clients on DDS may still wait for, so that their calls survive an interruption.
 //!
-//! Such a client never repeats a request. So the bridge keeps its calls, also in a file for the next bridge, and
-//! continues them when the client is reachable after an interruption. DDS does not report whether a response has
-//! arrived, so the last responses before an interruption are sent again. A client ignores a second response.
+//! Such a client never repeats a request. So the bridge keeps its calls, also in a file for a restarted bridge, and
+//! continues them when the client is reachable again. DDS does not report whether a response has arrived, so the last
+//! responses before an interruption are sent again. A client ignores a second response.
 //!
-//! DDS does not repeat a request to the next bridge, or after a lease. But a client numbers its requests, so the bridge
-//! finds out which ones it has missed, and answers these too.
+//! DDS does not resend a request to a restarted bridge, or after the lease of a participant has expired. But a client
+//! numbers its requests, so the bridge sees from the gaps which ones it has missed, and answers those too.
 
 use crate::entity::{Guid, RequestId, REMATCH_DELAY};
 use crate::payload::CycloneHeader;
@@ -19,7 +19,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A response has arrived if its client is still there after this time, which is longer than the usual leases.
+/// A response counts as delivered if its client is still reachable this much later. The usual DDS leases are shorter.
 const RESPONSE_RETENTION: Duration = Duration::from_secs(30);
 
 /// How long the calls of a client that is out of reach are kept.
@@ -31,7 +31,7 @@ const CLIENT_DEPTH: usize = 10;
 /// At most this many of the requests that were missed in a row are answered.
 const MAX_MISSED: i64 = 256;
 
-/// A longer result is not kept, but requested again.
+/// A longer response is not stored. Its request is sent to the service again instead.
 const MAX_MESSAGE_BYTES: usize = 1024;
 
 /// What is needed to answer a request.
@@ -44,8 +44,11 @@ pub(crate) struct Reply {
 /// How a call continues.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Step {
+    /// Send this request to the local service again.
     Request(Vec<u8>),
+    /// Report the goal as accepted, because sending it twice is not safe.
     Accept,
+    /// Send this response to the client again.
     Respond(Vec<u8>),
     /// No bridge has passed the request on, and its content is not known.
     Missed,
@@ -62,7 +65,7 @@ enum State {
 
 #[derive(Serialize, Deserialize)]
 struct Call {
-    /// Names the client's writer.
+    /// Identifies the client by its writer's GUID.
     reply: Reply,
     step: Step,
     state: State,
@@ -113,7 +116,7 @@ impl ActionCalls {
         Some(self.calls.remove(index))
     }
 
-    /// Records a request before the service gets it. So no goal runs of which the next bridge knows nothing.
+    /// Records and saves a request before the service gets it, so that a restarted bridge knows every running goal.
     pub(crate) fn record_request(&mut self, now: Time, service: &str, reply: Reply, request: &[u8]) {
         if action::service_of(service).is_none() {
             return;
@@ -123,8 +126,8 @@ impl ActionCalls {
             Recovery::Accept => Some(Step::Accept),
             _ => None,
         };
-        // A device with fixed GUIDs uses its numbers again after a restart. And a request may have been taken for a
-        // missed one while it was on its way to the main loop.
+        // Forget this client's calls with the same or a higher number. Either a device with fixed GUIDs has restarted
+        // and reuses its numbers, or this request was recorded as missed while it was still queued for the main loop.
         let id = reply.id.with_writer();
         self.calls.retain(|call| call.reply.id.client != id.client || call.reply.id.sequence < id.sequence);
         self.record_acknowledged(now, id.client, id.sequence.saturating_sub(1));
@@ -135,21 +138,23 @@ impl ActionCalls {
         self.save();
     }
 
-    /// Records that no more requests up to the number `last` will come from a client's writer. Without an earlier record
-    /// of the client nothing counts as missed, because another bridge may have executed those requests.
+    /// Records that a client's requests up to `last` will not arrive any more, and marks the unseen ones as missed. For
+    /// an unknown client nothing is marked, because another bridge may have executed those requests.
     pub(crate) fn record_acknowledged(&mut self, now: Time, client: Guid, last: i64) {
         let before = self.clients.get(&client).map(|(before, _)| *before);
         if before >= Some(last) {
             return;
         }
-        for previous in before.unwrap_or(last).max(last.saturating_sub(MAX_MISSED))..last {
-            let reply = Reply { id: RequestId { client, sequence: previous + 1 }, cyclone_header: None };
+        let last_not_missed = before.unwrap_or(last).max(last.saturating_sub(MAX_MISSED));
+        for sequence in (last_not_missed..=last).skip(1) {
+            let reply = Reply { id: RequestId { client, sequence }, cyclone_header: None };
             self.push(Call { reply, step: Step::Missed, state: State::Interrupted(now) });
         }
         self.clients.insert(client, (last, now));
         self.is_saved = false;
     }
 
+    /// If the list is full, drops the oldest call, but an open one only if all are open.
     fn push(&mut self, call: Call) {
         if self.calls.len() >= MAX_UNANSWERED {
             self.calls.remove(self.calls.iter().position(|call| !matches!(call.state, State::Open)).unwrap_or(0));
@@ -219,12 +224,15 @@ impl ActionCalls {
     }
 
     fn save(&mut self) {
-        let failure = files::save(&self.context, &self.file, &(&self.calls, &self.clients)).err();
-        if let Some(reason) = failure.as_ref().filter(|_| !self.has_warned) {
-            log::warn!("cannot record the calls of DDS clients, so a restart of the bridge would lose them: {reason}");
+        let saved = files::save(&self.context, &self.file, &(&self.calls, &self.clients));
+        match &saved {
+            Err(reason) if !self.has_warned => log::warn!(
+                "cannot record the calls of DDS clients, so a restart of the bridge would lose them: {reason}"
+            ),
+            _ => {}
         }
-        self.has_warned = failure.is_some();
-        self.is_saved = failure.is_none();
+        self.has_warned = saved.is_err();
+        self.is_saved = saved.is_ok();
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Each local service has a DDS service as its mirror, and each DDS client has a proxy client in the domain. A request
 //! names either the reader or the writer of its client, and DDS does not report which reader belongs to which writer.
-//! So any proxy of the same participant and service sends the request.
+//! So the bridge groups requests by *sender*, a participant and a service name. Any proxy of the sender forwards them.
 //!
 //! Start at [`IncomingCalls::forward_request`]. [`action_calls`] lets the calls of actions survive an interruption.
 
@@ -54,17 +54,17 @@ impl Request {
 pub(crate) struct IncomingCalls {
     /// By the GIDs of the local services.
     mirrors: HashMap<Gid, ServiceMirror>,
-    /// The mirrors of services that have left, while their last responses wait for a link.
+    /// The mirrors of services that have left. Each stays until its last response has left the send queues.
     leaving: Vec<Box<dyn Responder>>,
     /// The local services of each name. A proxy's request reaches all of them, so only the first mirror forwards.
     by_name: HashMap<String, Vec<Gid>>,
     proxies: HashMap<Guid, ProxyClient<Reply>>,
     /// The proxies of each participant for each service.
     by_sender: HashMap<(ParticipantId, String), Vec<Guid>>,
-    /// The proxies of clients that were never discovered, each with its service and its end.
+    /// The proxies of clients that were never discovered, each with its service and the time of its removal.
     temporary: Vec<(Guid, String, Time)>,
     temporary_count: u32,
-    /// The proxies of clients that have left with open calls, each with its end.
+    /// The proxies of clients that have left with open calls, each with the time of its removal.
     departed: Vec<(ProxyClient<Reply>, Time)>,
     /// The requests that wait for the proxy of their client, or for shared memory.
     waiting: EarlyRequests<Request>,
@@ -77,7 +77,6 @@ pub(crate) struct IncomingCalls {
     rejections: Arc<Rejections>,
 }
 
-/// Removes `value` from the list under `key`, and the list if it is empty then.
 fn remove_from_list<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>, key: &K, value: &V) {
     let Some(list) = lists.get_mut(key) else { return };
     list.retain(|other| other != value);
@@ -119,7 +118,7 @@ impl IncomingCalls {
 
     pub(crate) fn remove_service(&mut self, now: Time, gid: &Gid) {
         let Some(name) = self.mirrors.get(gid).map(|mirror| mirror.endpoint.name.clone()) else { return };
-        // A local service may leave right after its last response.
+        // A local service may leave right after its last response, so forward those while the mirror exists.
         let waiting = self.proxies.iter().filter(|(_, it)| it.service() == name && it.is_waiting());
         let waiting: Vec<_> = waiting.map(|(guid, _)| *guid).collect();
         for guid in &waiting {
@@ -150,7 +149,7 @@ impl IncomingCalls {
         let sender = (guid.participant(), name.to_owned());
         remove_from_list(&mut self.by_sender, &sender, &guid);
         let Some(removed) = self.proxies.remove(&guid).filter(ProxyClient::is_waiting) else { return };
-        // The proxy may have sent the requests of another client of its participant. So it is kept for those.
+        // The open calls may belong to another client of the same sender. So this proxy replaces that client's proxy.
         let Some(successor) = self.by_sender.get(&sender).and_then(|others| others.first().copied()) else {
             return self.departed.push((removed, now + PROXY_LINGER));
         };
@@ -179,7 +178,7 @@ impl IncomingCalls {
         node: &Arc<Node>,
         endpoint: &Endpoint,
     ) -> Result<()> {
-        // No reader or writer has an entity ID whose last byte is zero.
+        // Make up a GUID. It cannot collide, because no real reader or writer has an entity ID whose last byte is zero.
         self.temporary_count = self.temporary_count.wrapping_add(1);
         let guid = participant.guid((self.temporary_count << 8).to_be_bytes());
         self.add_client(guid, node, endpoint)?;
@@ -208,8 +207,9 @@ impl IncomingCalls {
         let sender = request.sender();
         let guid = self.by_sender.get(&sender).and_then(|all| all.first());
         let proxy = guid.and_then(|guid| self.proxies.get_mut(guid));
-        let proxy = proxy.filter(|_| !self.waiting_senders.contains_key(&sender));
-        let is_sent = proxy.is_some_and(|proxy| proxy.send(&request.body.outgoing(None), request.reply).is_ok());
+        let may_send = !self.waiting_senders.contains_key(&sender);
+        let is_sent =
+            may_send && proxy.is_some_and(|proxy| proxy.send(&request.body.outgoing(None), request.reply).is_ok());
         if !is_sent {
             self.waiting_senders.entry(sender).or_insert(arrived);
             self.waiting.push(arrived, request);
@@ -242,7 +242,7 @@ impl IncomingCalls {
         }
     }
 
-    /// `acknowledged` returns the last request of a client that has arrived or will never arrive.
+    /// Finds the missed requests of action clients. `acknowledged` returns the last one that has arrived or never will.
     pub(crate) fn find_missed(&mut self, now: Time, acknowledged: impl Fn(&Guid) -> Option<u64>) {
         for (client, _) in self.proxies.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
             if let Some(last) = acknowledged(client) {
@@ -272,8 +272,8 @@ impl IncomingCalls {
         }
     }
 
-    /// `may_be_answered_elsewhere`: whether a client of this service may get the response to a missed request in
-    /// another way.
+    /// Continues the calls of action clients that are reachable again. A missed request is not failed if another local
+    /// service could answer it, or if `may_be_answered_elsewhere` returns true for its client and service.
     pub(crate) fn continue_interrupted(&mut self, now: Time, may_be_answered_elsewhere: impl Fn(Guid, &str) -> bool) {
         let is_reachable = |client| self.proxies.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
         for (reply, step) in self.action_calls.take_due(now, is_reachable) {
@@ -286,7 +286,7 @@ impl IncomingCalls {
                 Step::Missed if self.by_name[&service].len() > 1 || may_be_answered_elsewhere(client, &service) => {
                     self.action_calls.give_up(reply.id);
                 }
-                // Cyclone DDS identifies a call by a header within the request.
+                // A response to Cyclone DDS needs a header from the request, which the bridge never got.
                 Step::Missed if client.participant().is_cyclone() => {
                     losses::warn(now, &service, "a request of a Cyclone DDS client was lost, and gets no response");
                     self.action_calls.give_up(reply.id);

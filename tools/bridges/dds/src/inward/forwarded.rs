@@ -1,11 +1,12 @@
-//! What the proxy of a latched writer needs with `--forward`.
+//! The history of a proxy whose latched DDS writer is forwarded to another network (`--forward`).
 //!
-//! Another bridge passes on each message that it reads from a proxy. So this proxy publishes each message once,
-//! and keeps a history itself. It also has to know then whether a message is for volatile subscriptions. Only a volatile
-//! DDS reader shows that, by receiving the message too.
+//! A normal proxy publishes the history again for each late joiner, but the other bridge would pass on every copy. So
+//! this proxy publishes each message once, and keeps a history itself. It must then mark each message as history or as
+//! live, that is, also meant for volatile subscriptions. A message is live if a volatile DDS reader receives it too, so
+//! messages are held here until that is known.
 //!
-//! A history can only grow at its end. So a volatile subscription gets a history reader: an additional latched DDS
-//! reader that fetches the history before the first new message is published.
+//! Older messages cannot be inserted into the history later. So a volatile subscription gets a history reader: an
+//! additional latched DDS reader that fetches the history before the first live message is published.
 
 use crate::payload::Payload;
 use shoal_bridge_core::time::Time;
@@ -16,7 +17,7 @@ use std::time::Duration;
 pub(super) const MAX_DEPTH: u32 = 100;
 const MAX_BYTES: usize = 128 << 20;
 
-/// The limit for a writer that has already dropped its first message. If its messages are large, it probably keeps one.
+/// The limit if the first message seen is not number 1. Such a writer with large messages probably keeps only one.
 const MAX_BYTES_OF_FULL_WRITER: usize = 8 << 20;
 
 /// A message is history if the volatile reader has not received it this long after a latched reader.
@@ -53,7 +54,7 @@ impl ForwardedHistory {
         self.undecided.push((now, relayed, message));
     }
 
-    /// Takes all held messages, because the volatile reader has begun with the message `first_live`.
+    /// Takes all held messages, and marks those before `first_live`, the volatile reader's first message, as history.
     pub(super) fn decide(&mut self, first_live: u64) -> Vec<(Relayed, Payload)> {
         let decide = |(_, relayed, message): (Time, Relayed, Payload)| {
             let is_history = (relayed.sequence.wrapping_sub(first_live as u32) as i32) < 0;
@@ -62,7 +63,7 @@ impl ForwardedHistory {
         self.undecided.drain(..).map(decide).collect()
     }
 
-    /// Takes the held messages that the volatile reader would have received by now.
+    /// Takes the messages that were held for [`MAX_LAG`]. They stay marked as history.
     pub(super) fn expire(&mut self, now: Time) -> Vec<(Relayed, Payload)> {
         let overdue = self.undecided.partition_point(|(arrived, ..)| now - *arrived >= MAX_LAG);
         self.undecided.drain(..overdue).map(|(_, relayed, message)| (relayed, message)).collect()

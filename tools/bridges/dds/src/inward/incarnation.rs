@@ -1,9 +1,11 @@
 //! Distinguishes the runs of a device whose writers have the same GUIDs after each restart.
 //!
-//! A subscription skips a message of an origin unless its number is above the last one that it has taken. A restarted
-//! device numbers its messages from 1 again, so each incarnation (run) of a writer needs another origin. But a latched
-//! writer that only sends its history again, after an outage or to a restarted bridge, has to keep its origin. The
-//! source timestamps show which of the two has happened.
+//! Each message carries an *origin*, which identifies its stream. A subscription skips a message unless its number is
+//! above the last one from that origin. A restarted device numbers its messages from 1 again, so each incarnation (run)
+//! of a writer needs a new origin. But a latched writer that only resends its history, after an outage or to a
+//! restarted bridge, has to keep its origin. The source timestamps show which of the two has happened.
+//!
+//! The same record keeps how far the subscriptions had got, so that a later proxy can count the losses in between.
 
 use crate::checkpoint::{Checkpoint, Section};
 use crate::entity::{Guid, SampleInfo};
@@ -24,13 +26,13 @@ struct Record {
     highest_timestamp: i64,
     /// A local subscription wants the messages after `last`.
     is_wanted: bool,
-    /// The latched subscriptions that existed at this time have got or counted the messages up to `last`.
+    /// The latched subscriptions that existed at this time have received or counted as lost all messages up to `last`.
     counted_at: Time,
-    /// The last message for volatile subscriptions. Zero: none of them wants the next one.
+    /// The last message that volatile subscriptions have received. Zero: there are no such subscriptions.
     last_live: u64,
 }
 
-/// The record outlasts the proxy and the bridge.
+/// The [`Record`] of one writer. It is stored in the checkpoint, so it outlasts the proxy and the bridge.
 pub(super) struct Incarnation {
     writer: Guid,
     is_latched: bool,
@@ -39,7 +41,7 @@ pub(super) struct Incarnation {
 }
 
 impl Incarnation {
-    /// A volatile writer repeats no message, so each of its proxies may have a new origin. `unique` ensures that.
+    /// A volatile writer never resends a message, so each of its proxies gets a new origin, derived from `unique`.
     pub(super) fn new(writer: Guid, is_latched: bool, checkpoint: &Checkpoint, unique: u64) -> Self {
         let section = if is_latched { Section::LatchedWriters } else { Section::VolatileWriters };
         let entry = checkpoint.entry(section, &writer.0);
@@ -57,8 +59,8 @@ impl Incarnation {
         Self { writer, is_latched, record, entry }
     }
 
-    /// How many messages before this one a subscription has wanted, although no proxy of the writer has got them.
-    /// Call this for the first message of a proxy, before that message is [observed](Self::observe).
+    /// How many messages before `sequence` were missed between the previous proxy and this one. Call this for the first
+    /// message of a proxy, before that message is [observed](Self::observe).
     pub(super) fn missed_before(&self, sequence: u64) -> u64 {
         if self.record.is_wanted {
             sequence.saturating_sub(self.record.last).saturating_sub(1)
@@ -69,11 +71,10 @@ impl Incarnation {
 
     /// The last message that the volatile subscriptions of an earlier proxy have got, if they want more.
     pub(super) fn last_live(&self) -> Option<u64> {
-        Some(self.record.last_live).filter(|last| *last > 0 && self.record.is_wanted)
+        (self.record.is_wanted && self.record.last_live > 0).then_some(self.record.last_live)
     }
 
-    /// The last message so far, and a time: the latched subscriptions that existed then have got or counted all
-    /// messages up to that one. `None`: no subscription has wanted more.
+    /// The record's `last` and `counted_at`. `None`: the previous proxy had no subscriptions left.
     pub(super) fn counted(&self) -> Option<(u64, Time)> {
         self.record.is_wanted.then_some((self.record.last, self.record.counted_at))
     }
@@ -97,7 +98,6 @@ impl Incarnation {
         self.store();
     }
 
-    /// The highest sequence number so far.
     pub(super) fn last(&self) -> u64 {
         self.record.last
     }
@@ -110,6 +110,7 @@ impl Incarnation {
     /// reader has already received this or a later message. `is_live`: it is the reader for volatile subscriptions.
     pub(super) fn observe(&mut self, info: &SampleInfo, has_gone_back: bool, is_live: bool) -> bool {
         let (before, sequence, timestamp) = (self.record, info.sequence, info.source_timestamp);
+        // A resent message has its old timestamp. An old number with another timestamp means that the writer restarted.
         let is_other_message = (sequence == before.last && timestamp != before.last_timestamp)
             || (sequence < before.last && timestamp > before.highest_timestamp)
             || (sequence == 1 && before.first_timestamp != 0 && timestamp != before.first_timestamp);

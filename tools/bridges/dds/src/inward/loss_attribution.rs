@@ -1,24 +1,25 @@
-//! Decides which subscriptions count a message that the proxy cannot publish.
+//! Decides which subscriptions count a message as lost if the proxy of a DDS writer cannot publish it.
 //!
-//! A latched writer sends its history to each new proxy and to each late joiner. A subscription recognizes a message
-//! that it has taken, but not a loss that it has counted. And a proxy has only one [`Affected::JoinedAfter`] time for
-//! all its lost history. So a new message counts for all subscriptions wherever that is correct.
+//! A latched writer resends its history to each new proxy and for each late joiner. A subscription skips a message that
+//! it has already taken, but would count the same loss twice. So a resent message counts only for the subscriptions
+//! that joined after it was first sent ([`Affected::JoinedAfter`]). A proxy can store only one such time, so a message
+//! that is sent for the first time counts for all subscriptions wherever that is correct.
 
 use super::primary_readers::AcceptedCopy;
 use shoal_bridge_core::local::publisher::Affected;
 use shoal_bridge_core::time::{now, Time};
 
-/// Beyond this many losses before its first message, a volatile subscription may count one twice.
+/// The capacity of `ahead`. Beyond it, a volatile subscription may count a loss twice.
 const MAX_AHEAD: usize = 4096;
 
 pub(super) struct LossAttribution {
-    /// The last message of the earlier proxies, and a time: the subscriptions that existed then have got or counted all
-    /// messages up to that one.
+    /// The last message that earlier proxies of this writer handled, and a time. The subscriptions that existed at that
+    /// time have received all messages up to that one, or counted them as lost.
     earlier: Option<(u64, Time)>,
     /// When the newest latched subscription got its reader, and when the one before it did.
     pub(super) newest_join: Time,
     previous_join: Time,
-    /// The losses that all subscriptions have counted before the volatile primary reader has reached those messages.
+    /// The lost messages that were counted for all subscriptions before the volatile DDS reader reached them. Sorted.
     ahead: Vec<u64>,
 }
 
@@ -27,7 +28,7 @@ impl LossAttribution {
         Self { earlier, newest_join: now(), previous_join: Time::default(), ahead: Vec::new() }
     }
 
-    /// `is_alone`: no earlier joiner still waits for its history. Otherwise the losses count for that joiner too.
+    /// Records a new latched subscription. Unless `is_alone`, an earlier joiner still waits, and shares the losses.
     pub(super) fn record_join(&mut self, is_alone: bool) {
         if is_alone {
             self.previous_join = self.newest_join;
@@ -45,12 +46,12 @@ impl LossAttribution {
         Affected::JoinedAfter(self.previous_join)
     }
 
-    /// `may_be_skipped`: there may be volatile subscriptions, which get no history.
+    /// Who misses this message. `may_be_skipped`: there may be volatile subscriptions, which get no history.
     pub(super) fn affected(&self, sequence: u64, accepted: AcceptedCopy, may_be_skipped: bool) -> Affected {
         match self.earlier {
             _ if accepted.is_live => Affected::All,
             _ if !accepted.is_new => self.late_joiner(),
-            // The number of a forwarded message has only 32 bits.
+            // An earlier proxy had this message. The comparison has 32 bits, like the number of a forwarded message.
             Some((last, time)) if (sequence.wrapping_sub(last) as i32) <= 0 => Affected::JoinedAfter(time),
             None if may_be_skipped => Affected::LATCHED,
             // After an interruption, the volatile subscriptions have missed this part of the history too.
@@ -58,8 +59,8 @@ impl LossAttribution {
         }
     }
 
-    /// How many of the `count` messages directly before `sequence` an earlier proxy has had, and which subscriptions
-    /// lack them.
+    /// Of the `count` lost messages directly before `sequence`: how many an earlier proxy had handled, and which
+    /// subscriptions have joined too late for that.
     pub(super) fn repeated_before(&self, sequence: u64, count: u64) -> (u64, Affected) {
         let (last, time) = self.earlier.unwrap_or_default();
         (count.saturating_sub(sequence.saturating_sub(last).saturating_sub(1)), Affected::JoinedAfter(time))

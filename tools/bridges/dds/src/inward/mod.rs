@@ -1,4 +1,4 @@
-//! Topics from DDS to the domain.
+//! Forwards topics from DDS to the domain.
 //!
 //! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its proxy. The threads
 //! of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so the main
@@ -52,7 +52,7 @@ struct SubscriptionMirror {
 }
 
 struct PassiveMirror {
-    /// Only shows the subscription on DDS.
+    /// Discards its messages. It exists only so that DDS peers see the subscription.
     _reader: DdsReader,
     node: Arc<DdsNode>,
     /// The name in the domain.
@@ -107,12 +107,13 @@ impl Inward {
         if let Some(writer) = forwarded.filter(|_| !is_latched(&endpoint.qos)) {
             self.add_history_reader(topic, node, endpoint, &writer);
         }
-        let shared =
-            self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_share_mirror(topic, endpoint));
-        if !shared.is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos)) {
+        let may_share = is_latched(&endpoint.qos) && self.can_share_mirror(topic, endpoint);
+        let has_history = may_share
+            && self.topics.get(topic).is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos));
+        if !has_history {
             return self.add_mirror(gid, topic, node, endpoint);
         }
-        // Cyclone DDS sends its history to each reliable reader of Fast DDS, even to a volatile one.
+        // Best effort, because Cyclone DDS sends its history to each reliable reader of Fast DDS, even a volatile one.
         let qos = Qos { durability: Durability::Volatile, reliability: Reliability::BestEffort, ..endpoint.qos };
         let _reader = DdsReader::new(node, &Endpoint { qos, ..endpoint.clone() }, |_, _| {})?;
         let passive =
@@ -141,7 +142,7 @@ impl Inward {
         Ok(())
     }
 
-    /// Gives the topic its [history reader](forwarded) if it has none. `subscription` has the name on DDS.
+    /// Adds a latched reader that fetches the history of a [`forwarded`] writer. `subscription` has the name on DDS.
     fn add_history_reader(&mut self, topic: &str, node: &Arc<DdsNode>, subscription: &Endpoint, writer: &Qos) {
         if self.mirrors.contains_key(&history_reader_id(topic)) {
             return;
@@ -155,7 +156,7 @@ impl Inward {
         }
     }
 
-    /// Gives the history reader to a volatile subscription of the topic, if there is one.
+    /// Adds the history reader on the node of a volatile subscription, if the topic has such a subscription.
     fn add_history_reader_if_needed(&mut self, topic: &str, writer: &Qos) {
         let is_volatile =
             |mirror: &&SubscriptionMirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
@@ -185,8 +186,9 @@ impl Inward {
 
     pub(crate) fn remove_reader(&mut self, gid: &Gid, topic: &str) {
         self.passive_mirrors.remove(gid);
-        // Other readers take over first, so that no message is lost while this reader is destroyed.
+        // Destroy the reader only at the end, after other readers have taken over, so that no message is lost.
         let _removed = self.mirrors.remove(gid);
+        // A passive mirror that depended on the removed one becomes a real mirror.
         let is_orphan = |it: &PassiveMirror| it.topic == topic && !self.can_share_mirror(topic, &it.endpoint);
         let orphan = self.passive_mirrors.iter().find(|(_, passive)| is_orphan(passive)).map(|(gid, _)| *gid);
         if let Some((successor, PassiveMirror { node, endpoint, .. })) =
@@ -253,7 +255,7 @@ impl Inward {
         }
     }
 
-    /// See [`Topic::drop_delivered`].
+    /// Drops the queued messages that Zenoh has delivered, and returns the writers for which Zenoh is overdue.
     pub(crate) fn drop_delivered(&self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
         self.topics.values().flat_map(|topic| topic.lock().drop_delivered(now, &keep)).collect()
     }
@@ -301,7 +303,9 @@ impl Inward {
             let counts = shortest_lease.map(|mirror| mirror.reader.writer_liveliness());
             let mut topic = topic.lock();
             let Some(proxy) = topic.proxies.get_mut(writer) else { return };
-            if counts.map_or(qos.liveliness == Liveliness::Automatic, |it| it.alive > 0 && it.not_alive == 0) {
+            let is_automatic = qos.liveliness == Liveliness::Automatic;
+            let is_alive = counts.map_or(is_automatic, |counts| counts.alive > 0 && counts.not_alive == 0);
+            if is_alive {
                 // DDS has already waited for one lease when it reports a loss, so the proxy gets only half a lease more.
                 proxy.local.assert_liveliness(lease / 2);
             } else if counts.is_some_and(|counts| counts.alive > 0) {
@@ -319,8 +323,8 @@ fn history_reader_id(topic: &str) -> Gid {
 }
 
 /// The QoS of a subscription's mirror. The bridge takes each message at once, so the history holds only the messages
-/// that wait for a retransmission of an earlier one. The mirror keeps them all, because it may be the primary reader
-/// for deeper subscriptions.
+/// that wait for a retransmission of an earlier one. A reliable mirror keeps them all, because subscriptions with a
+/// greater depth may get their messages through it.
 fn reader_qos(subscription: Qos) -> Qos {
     match subscription.reliability {
         Reliability::Reliable => Qos { history: History::KeepAll, depth: 0, ..subscription },

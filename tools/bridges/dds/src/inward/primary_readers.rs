@@ -2,7 +2,8 @@
 //!
 //! Each local subscription has its own DDS reader, so a message arrives once for each subscription. A subscription skips
 //! each message whose number is not above the last one that it has taken. So a new message is published only from a
-//! primary reader: one that skips no message which another reader will still get.
+//! primary reader: one that skips no message which another reader will still get. An old message is published again for
+//! a late joiner, or as *live* (for volatile subscriptions too) if it was published only as history before.
 
 use shoal_rmw::{Durability, Gid, Qos, Reliability};
 use std::collections::HashMap;
@@ -29,13 +30,12 @@ pub(super) struct AcceptedCopy {
 #[derive(Default)]
 pub(super) struct PrimaryReaders {
     volatile: Option<Gid>,
-    /// The volatile primary reader before this one, if it may go on for a while.
+    /// The previous volatile primary reader. It stays primary until the new one has received its first message.
     former: Option<Gid>,
     latched: Vec<Gid>,
-    /// The latched primary readers are reliable, and will get what the volatile primary reader skips.
+    /// After a gap, the volatile primary reader's copies are dropped, because a reliable latched reader fills the gap.
     is_volatile_lossy: bool,
-    /// The first message that the volatile primary reader has left to the latched primary readers, because it came
-    /// after a gap.
+    /// The first message that was dropped for that reason. From it on, the latched readers' copies count as live.
     live_from: Option<u64>,
     /// The first message that the volatile primary reader has received.
     pub(super) first_volatile: Option<u64>,
@@ -63,12 +63,14 @@ impl PrimaryReaders {
     /// those that are still on their way. All latched readers are primary: DDS sends a history only to new readers, so
     /// an old one may have nothing for a new proxy.
     pub(super) fn choose(&mut self, readers: &[(Gid, Qos)]) {
-        let [(volatile, is_volatile_reliable), (latched, is_latched_reliable)] = [false, true].map(|latched| {
+        let candidates = |latched: bool| {
             let of_kind = readers.iter().filter(|(_, qos)| is_latched(qos) == latched);
             let has_reliable = of_kind.clone().any(|(_, qos)| is_reliable(qos));
             let best = of_kind.filter(|(_, qos)| is_reliable(qos) == has_reliable);
             (best.map(|(gid, _)| *gid).collect::<Vec<_>>(), has_reliable)
-        });
+        };
+        let (volatile, is_volatile_reliable) = candidates(false);
+        let (latched, is_latched_reliable) = candidates(true);
         if self.volatile != volatile.first().copied() {
             self.first_volatile = None;
             self.former =
@@ -88,10 +90,10 @@ impl PrimaryReaders {
     }
 
     /// Whether the volatile subscriptions get this message from this reader. The writer may not have discovered a new
-    /// primary reader yet. So the former one goes on until the new one receives a message, unless it would leave a gap.
+    /// primary reader yet. So the former one serves until the new one receives a message, unless it would leave a gap.
     pub(super) fn is_volatile(&self, reader: Gid, sequence: u64) -> bool {
         let is_handover = self.former == Some(reader) && self.first_volatile.is_none();
-        self.volatile == Some(reader) || is_handover && sequence == self.last_live.saturating_add(1)
+        self.volatile == Some(reader) || (is_handover && sequence == self.last_live.saturating_add(1))
     }
 
     pub(super) fn has_latched(&self) -> bool {
@@ -109,7 +111,7 @@ impl PrimaryReaders {
 
     /// Whether a primary reader that joined late has not received its whole history yet.
     pub(super) fn has_waiting_joiner(&self) -> bool {
-        let is_waiting = |reader| self.late_joiners.get(reader) > self.received.get(reader).or(Some(&0));
+        let is_waiting = |reader| self.late_joiners.get(reader).unwrap_or(&0) > self.received.get(reader).unwrap_or(&0);
         self.latched.iter().any(is_waiting)
     }
 
@@ -133,7 +135,7 @@ impl PrimaryReaders {
         if is_latched(qos) {
             self.late_joiners.insert(reader, self.last);
         } else if self.volatile.is_none() {
-            // Cyclone DDS sends its history to a volatile reader, too, and Fast DDS does not skip it.
+            // Treat the messages so far as history: Cyclone DDS sends them to a volatile reader of Fast DDS, too.
             self.last_live = self.last;
         }
     }
@@ -158,12 +160,12 @@ impl PrimaryReaders {
         if !is_new && !is_repeated {
             return None;
         }
-        // The volatile primary reader would receive this message next. A second copy would count towards each
-        // subscription's depth, and replace an unread message.
+        // If the volatile primary reader would receive this message next, publish it as live right away. Publishing it
+        // twice would count towards each subscription's depth, and replace an unread message.
         let has_begun = self.first_volatile.is_some() || self.former.is_some_and(|it| self.received.contains_key(&it));
         let is_next_live = has_begun && sequence == self.last_live.saturating_add(1);
         let is_after_gap = self.live_from.is_some_and(|first| sequence >= first);
-        let is_live = is_volatile || is_new && (is_next_live || is_after_gap);
+        let is_live = is_volatile || (is_new && (is_next_live || is_after_gap));
         let lost = if is_new && self.is_following { sequence - self.last - 1 } else { 0 };
         self.is_following |= is_new;
         self.last = self.last.max(sequence);

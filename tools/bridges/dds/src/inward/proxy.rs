@@ -4,6 +4,10 @@
 //! writer sends its history to the reader of each late joiner, and the proxy publishes that history again. The other
 //! subscriptions recognize those messages by their numbers, and skip them. Where the newest message is all that a late
 //! joiner would get, the proxy can repeat that message without the writer.
+//!
+//! Each subscription has its own DDS reader, so [`Proxy::receive`] gets each message several times. [`PrimaryReaders`]
+//! picks the copy to publish. A *live* copy is for all subscriptions, any other only for latched ones. [`Incarnation`]
+//! detects a restarted writer, and [`LossAttribution`] decides which subscriptions count a loss.
 
 use super::forwarded::{depth_for, ForwardedHistory, MAX_DEPTH};
 use super::incarnation::Incarnation;
@@ -28,9 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
-
 const UNDELIVERED: &str = "DDS has not delivered them";
-
 const INTERRUPTED: &str = "they were published while no bridge ran, or during a long outage";
 
 /// A writer that sends its history again reaches its newest message within this time.
@@ -48,7 +50,7 @@ pub(super) struct ProxySettings {
     pub(super) max_age: Option<Duration>,
     /// Another bridge passes the messages on, so the proxy repeats none.
     pub(super) is_forwarded: bool,
-    /// `None`: no Zenoh bridge could carry this writer.
+    /// Matches messages with the Zenoh bridge's copies of them. `None`: no Zenoh bridge could carry this writer.
     pub(super) names: Option<MessageNames>,
 }
 
@@ -73,8 +75,8 @@ pub(super) struct Proxy {
     newest: Option<(Relayed, Payload)>,
     has_received: bool,
     attribution: LossAttribution,
-    /// Up to which message the volatile subscriptions of an earlier proxy have got or counted everything. `None`: they
-    /// have got a message from this one.
+    /// The last message that volatile subscriptions received or counted as lost under an earlier proxy. `None` once
+    /// they have received a message from this proxy.
     resumes_after: Option<u64>,
     /// The losses of volatile subscriptions that are not in their lost event yet.
     volatile_losses: u64,
@@ -85,7 +87,7 @@ pub(super) struct Proxy {
     best_effort_subscriptions: Vec<Gid>,
     /// A message that a best-effort reader has received before the primary readers, and when.
     awaited: Option<(u64, Time)>,
-    /// The last message that was published only for best-effort subscriptions.
+    /// The last message that was published early, for best-effort subscriptions only.
     last_ahead: u64,
     /// Since when a latched writer has sent only messages that are older than its newest one.
     repeats_since: Option<Time>,
@@ -165,7 +167,7 @@ impl Proxy {
             self.resumes_after = None;
             self.volatile_losses = 0;
         }
-        self.show_volatile_losses();
+        self.report_volatile_losses();
         if had_primary && self.primary_readers.is_empty() {
             self.incarnation.set_unwanted();
             self.attribution.forget_messages();
@@ -188,7 +190,8 @@ impl Proxy {
         let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
         let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.local.is_keyed();
         // A filter may reject the newest message, and accept an older one.
-        let is_enough = self.primary_readers.last == 1 || wants_only_newest && !self.local.has_filtered_subscription();
+        let is_enough =
+            self.primary_readers.last == 1 || (wants_only_newest && !self.local.has_filtered_subscription());
         is_enough.then_some(message.0.len())
     }
 
@@ -210,6 +213,7 @@ impl Proxy {
         let sequence = info.sequence;
         let is_volatile = self.primary_readers.is_volatile(reader, sequence);
         self.count_interruption(now, sequence, is_volatile);
+        // If the writer has restarted, forget everything about its earlier messages.
         if self.incarnation.observe(&info, self.primary_readers.has_gone_back(reader, sequence), is_volatile) {
             self.resumes_after = None;
             self.awaited = None;
@@ -232,11 +236,14 @@ impl Proxy {
             let decided = forwarded.decide(first_live);
             self.publish_all(now, decided);
         }
-        if let Some(accepted) = accepted.filter(|it| !it.is_live || !self.attribution.is_ahead(sequence)) {
-            self.deliver(now, reader, info, accepted, message);
+        if let Some(accepted) = accepted {
+            let is_counted_as_lost = accepted.is_live && self.attribution.is_ahead(sequence);
+            if !is_counted_as_lost {
+                self.deliver(now, reader, info, accepted, message);
+            }
         }
         if self.local.has_waiting() {
-            // If the bridge dies now, no subscription has got or counted the messages that wait.
+            // Record that no subscription is up to date, because the waiting messages are lost if the bridge dies now.
             self.incarnation.set_counted_at(Time::default());
         } else if sequence == self.incarnation.last() {
             let is_held = self.forwarded.as_ref().is_some_and(ForwardedHistory::is_holding);
@@ -245,6 +252,7 @@ impl Proxy {
         }
     }
 
+    /// Counts the gap before an accepted copy as lost, and publishes the copy unless it is too old.
     fn deliver(&mut self, now: Time, reader: Gid, info: SampleInfo, accepted: AcceptedCopy, message: Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
         let AcceptedCopy { is_new, is_live, lost } = accepted;
@@ -254,7 +262,7 @@ impl Proxy {
         if self.primary_readers.is_overtaken(reader, sequence) {
             self.count(now, Traffic::dropped(1), "a new message has overtaken this part of a late joiner's history");
         }
-        // A reliable writer with keys leaves out the messages that newer ones of the same keys have replaced.
+        // A gap of a reliable writer with keys is no loss: newer messages with the same keys have replaced those.
         let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
         let lost = if has_replaced { 0 } else { lost };
         let lost = self.settings.names.as_ref().map_or(lost, |names| names.lost(now, lost, source_timestamp));
@@ -286,7 +294,7 @@ impl Proxy {
         let traffic = if is_late {
             Traffic::dropped(1)
         } else {
-            let is_copy = !is_new || !is_live && self.primary_readers.has_volatile();
+            let is_copy = !is_new || (!is_live && self.primary_readers.has_volatile());
             self.make_room(now, is_copy.then_some(message.0.len()));
             let affected = self.attribution.affected(sequence, accepted, self.primary_readers.has_volatile());
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
@@ -301,6 +309,7 @@ impl Proxy {
         }
     }
 
+    /// Warns if a message has used up a quarter of its lifespan, because the lifespan starts again in the domain.
     fn check_lifespan(&mut self, now: Time, source_timestamp: i64) {
         let Some(lifespan) = span(self.qos().lifespan) else { return };
         if self.local.endpoint().name != LOG_TOPIC && self.transit.is_old(now, wall(), source_timestamp, lifespan / 4) {
@@ -308,8 +317,8 @@ impl Proxy {
         }
     }
 
-    /// Call this after the primary readers have seen a copy. A reliable primary reader holds back the messages after a
-    /// lost one, so the best-effort subscriptions get their own copies of these, where that is possible.
+    /// Publishes an early copy for best-effort subscriptions while a reliable primary reader waits for a
+    /// retransmission. Call this after the primary readers have seen the message.
     fn serve_best_effort(&mut self, now: Time, reader: Gid, info: SampleInfo, message: &Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
         let last = self.primary_readers.last;
@@ -320,7 +329,7 @@ impl Proxy {
         if sequence <= last.max(self.last_ahead) || !self.best_effort_subscriptions.contains(&reader) {
             return;
         }
-        // Latched subscriptions and other bridges would take such a copy for history, and Zenoh may bring it again.
+        // Latched subscriptions and other bridges would treat an early copy as history, and Zenoh might repeat it.
         let has_bridge = self.settings.is_forwarded || self.settings.names.as_ref().is_some_and(|it| it.is_shared());
         let can_go_ahead = last > 0 && !self.primary_readers.has_latched() && !has_bridge;
         let has_reliable = self.volatile_subscriptions.len() > self.best_effort_subscriptions.len();
@@ -339,11 +348,11 @@ impl Proxy {
         }
     }
 
-    /// Call this before a message is published. `copy` is its length, if some subscriptions skip it.
+    /// Resizes the ring for the [`Copies`] before a publish. `copy`: the message's length, if a subscription skips it.
     fn make_room(&mut self, now: Time, copy: Option<usize>) {
         let before = self.copies.count();
         if copy.is_some() && before == 0 {
-            // Subscriptions report their progress only after the first such call, so ask before the limit is near.
+            // Subscriptions report their progress only after a first `lag` call, so make one long before it is needed.
             let _ = self.local.publisher().stream().lag();
         }
         match copy {
@@ -378,12 +387,12 @@ impl Proxy {
         let missed = sequence.saturating_sub(last + 1 + self.attribution.ahead_before(sequence));
         self.count(now, Traffic::dropped(missed), INTERRUPTED);
         self.volatile_losses += missed;
-        self.show_volatile_losses();
+        self.report_volatile_losses();
     }
 
-    /// The lost event reaches all subscriptions. So these losses wait while there are latched ones, which have the
-    /// messages.
-    fn show_volatile_losses(&mut self) {
+    /// Reports the losses of volatile subscriptions. The lost event reaches all subscriptions, so this is postponed
+    /// while there are latched ones, which did receive those messages.
+    fn report_volatile_losses(&mut self) {
         if !self.primary_readers.has_latched() {
             self.local.count_lost(std::mem::take(&mut self.volatile_losses));
         }

@@ -1,4 +1,8 @@
-//! The state of one topic that the main loop shares with the threads of Fast DDS.
+//! Passes each message of one DDS topic to the proxy of its writer. The main loop shares this state with Fast DDS's
+//! threads.
+//!
+//! A message whose writer has no proxy is queued as *early*. That includes writers that the Zenoh bridge carries: their
+//! messages stay queued until Zenoh has delivered them, so that DDS can take over without a gap.
 
 use super::primary_readers::is_latched;
 use super::proxy::Proxy;
@@ -38,8 +42,8 @@ pub(super) struct Topic {
     readers: Vec<(Gid, Qos)>,
     /// The writers that get no proxy.
     ignored: HashMap<Guid, Ignored>,
-    /// For each reader, the newest message of each writer that is left to Zenoh without a key. Zenoh may fail before it
-    /// delivers that. The messages of the other such writers stay in `early` until Zenoh has delivered them.
+    /// For a writer that Zenoh carries, but whose deliveries the bridge cannot track: the newest message of each
+    /// reader. It is published if DDS takes over, because Zenoh may have failed before delivering it.
     newest_for_zenoh: HashMap<(Guid, Gid), EarlyMessage>,
     early: VecDeque<EarlyMessage>,
     early_bytes: usize,
@@ -104,6 +108,7 @@ impl Topic {
         proxy.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
         for (reader, qos) in &self.readers {
+            // After a takeover from Zenoh, a volatile subscription gets the newest message only if that is recent.
             let newest = self.newest_for_zenoh.remove(&(writer, *reader));
             if let Some(newest) = newest.filter(|newest| is_latched(qos) || now - newest.arrived < OVERLAP / 2) {
                 proxy.receive(now, *reader, newest.info, newest.message);
@@ -164,8 +169,8 @@ impl Topic {
         writers
     }
 
-    /// Drops the messages that Zenoh has delivered. `keep` gets the source timestamps of a publisher's messages, and
-    /// keeps those of the others. Returns the writers of the messages that Zenoh should have delivered by now.
+    /// Drops the queued messages that Zenoh has delivered. `keep` removes those from a publisher's set of source
+    /// timestamps. Returns the writers of the messages that Zenoh should have delivered by now.
     pub(super) fn drop_delivered(&mut self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
         let mut waiting: HashMap<Guid, HashSet<i64>> = HashMap::new();
         for EarlyMessage { info, .. } in &self.early {

@@ -54,7 +54,7 @@ impl CycloneCaller {
             type_name: format!("{}_{type_suffix}", client.type_name),
             ..client.clone()
         };
-        // The time keeps this mirror from taking the replies to the requests of an earlier one.
+        // The ID includes the time, so that this mirror ignores replies to an earlier mirror of the same client.
         let client_id = xxhash_rust::xxh3::xxh3_64_with_seed(&gid.0, now().0).to_le_bytes();
         let _replies = DdsReader::new(node, &half("rr", "Reply", "Response"), move |_, mut reply| {
             let Some(header) = reply.remove_cyclone_header().filter(|header| header.starts_with(&client_id)) else {

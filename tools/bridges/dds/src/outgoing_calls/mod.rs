@@ -1,8 +1,8 @@
 //! Forwards the requests of local clients to DDS services.
 //!
 //! Each local client has a mirror on DDS, and each DDS service has a proxy service in the domain. A request is written
-//! once, and DDS repeats it until the service has it. So it is executed at most once. When the lease of the
-//! service or the bridge itself has ended meanwhile, the call continues according to its [`Recovery`].
+//! once, and DDS retransmits it until the service has it. So it is executed at most once. If a DDS lease expires or the
+//! bridge restarts meanwhile, the call's [`Recovery`] decides: repeat it, report a goal as accepted, or give up.
 //!
 //! Start at [`OutgoingCalls::send_requests`]. The mirrors themselves are in [`callers`].
 
@@ -31,11 +31,11 @@ use std::time::Duration;
 /// A request waits for the mirror of its client for at most this long.
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// No older request is sent for the first time, except for a result or the cancel of one goal.
+/// A request that is older than this is no longer sent, unless it asks for a result or cancels one goal.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A service drops its responses until it has found the mirror again, which DDS does not report. So the requests that may
-/// be repeated are sent once more, this long after the service has returned.
+/// A returning service drops its responses until it has rediscovered the client's mirror, and DDS does not report when
+/// that is. So the requests that are safe to repeat are sent once more, this long after the service has returned.
 const RESEND_DELAY: Duration = Duration::from_secs(5);
 
 /// The mirror of a client that has left with open calls stays for this long, so that DDS can deliver the requests.
@@ -46,7 +46,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A client on DDS. It reports each response as [`Event::DdsResponse`].
 pub(crate) trait Caller {
-    /// The time before which a request could be lost.
+    /// The earliest time at which a request can be sent without the risk that the service misses it.
     fn ready_at(&self) -> Time;
     /// Returns the number of the request.
     fn send(&mut self, request: Payload) -> Result<i64>;
@@ -90,7 +90,7 @@ pub(crate) struct OutgoingCalls {
     mirrors: HashMap<Gid, ClientMirror>,
     /// Grouped by their names in the domain.
     open: RecordedCalls<Guid>,
-    /// The services for which calls have waited, and when they returned.
+    /// The services that have come back after an interruption with calls pending, and when.
     returned: HashMap<Arc<str>, Time>,
     /// The goals that were open when one of several servers left, and until when another server may still answer them.
     pending_goals: HashMap<CallId, Time>,
@@ -105,7 +105,7 @@ pub(crate) struct OutgoingCalls {
 }
 
 impl OutgoingCalls {
-    /// Takes over the calls of the earlier bridges to this DDS domain, which have all ended.
+    /// Takes over the calls of the earlier bridges to this DDS domain. None of those bridges still runs.
     pub(crate) fn new(
         now: Time,
         context: &Arc<Context>,
@@ -167,17 +167,18 @@ impl OutgoingCalls {
         let name = &*endpoint.name;
         let is_first = self.service(name).is_none();
         self.open.add(now, name, guid, node, endpoint, on_request)?;
-        let waiting = self.open.services.unsent_calls().filter(|call| *call.group == *name);
-        for call in waiting.filter(|_| is_first) {
-            if let Some(proxy) = self.open.services.forwarder(name) {
-                proxy.take_over(call.info.client);
+        if is_first {
+            for call in self.open.services.unsent_calls().filter(|call| *call.group == *name) {
+                if let Some(proxy) = self.open.services.forwarder(name) {
+                    proxy.take_over(call.info.client);
+                }
+                self.returned.insert(call.group.clone(), now);
             }
-            self.returned.insert(call.group.clone(), now);
         }
         Ok(())
     }
 
-    /// The caller has handled the responses that arrived before the service left.
+    /// Call this after handling the responses that arrived before the service left.
     pub(crate) fn remove_service(&mut self, now: Time, guid: Guid, name: &str) {
         let mut unanswered = 0;
         for call in self.open.remove(now, name, &guid) {
@@ -194,7 +195,7 @@ impl OutgoingCalls {
         if waiting > 0 && self.service(name).is_none() {
             log::warn!("the DDS service {name:?} is out of reach, so {waiting} calls get no response until it returns");
         }
-        // A server that has restarted is on DDS before the lease of the old one ends.
+        // A restarted server appears on DDS before the old one's lease expires, so a successor may exist already.
         self.recover(|call| *call.group == *name && call.may_repeat());
         if self.service(name).is_none() {
             self.recover(|call| is_goal_to(name, call));
@@ -217,7 +218,7 @@ impl OutgoingCalls {
     /// Takes the requests that the proxies with this name have received.
     pub(crate) fn take_requests(&mut self, now: Time, name: &str) {
         if self.open.take_requests(now, name) && action::service_of(name).is_some() {
-            // If the bridge dies before this, the next one finds the request only if it is still its client's last.
+            // Save at once: after a crash, the next bridge could recover only each client's last request by itself.
             self.open.save();
         }
     }
@@ -245,16 +246,17 @@ impl OutgoingCalls {
         let mut due = None;
         let mut own_responses = Vec::new();
         self.open.services.send(now, |proxies, call| {
-            let has_service = proxies.forwarder(&call.group).is_some();
-            let Some(mirror) = self.mirrors.get_mut(&call.info.client).filter(|_| has_service) else {
+            if proxies.forwarder(&call.group).is_none() {
                 return Attempt::Later;
-            };
+            }
+            let Some(mirror) = self.mirrors.get_mut(&call.info.client) else { return Attempt::Later };
             let rematched = self.returned.get(&call.group).map_or(now, |at| *at + REMATCH_DELAY);
             let ready = mirror.caller.ready_at().max(rematched);
             if ready > now {
                 due = least([due, Some(ready)]);
                 return Attempt::Later;
             }
+            // Only a repeatable request is sent twice or late. Otherwise a goal is answered here, and the rest fail.
             let was_sent = call.first_sent.is_some() && mirror.sent.may_include(&call.info);
             let response = match call.recovery() {
                 Recovery::Repeat => return mirror.send(call),
@@ -294,12 +296,8 @@ impl OutgoingCalls {
         let Some(call) = self.open.services.close(call) else { return };
         warn_of_no_response(&call.group, "the response exceeds the quota 'message'");
         if let Some(service) = self.service(&call.group) {
-            self.rejections.exceed_with_message(
-                &peer_name(service.participant()),
-                Excess::Message,
-                &call.group,
-                length,
-            );
+            let peer = peer_name(service.participant());
+            self.rejections.exceed_with_message(&peer, Excess::Message, &call.group, length);
         }
     }
 

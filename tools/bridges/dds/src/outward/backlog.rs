@@ -1,6 +1,8 @@
 //! Decides which readers get a message that has waited in the bridge, for a rate limit, a slow link or another reader.
 //!
-//! On plain DDS, a volatile reader that has matched meanwhile would not get that message.
+//! On plain DDS, a volatile reader that has matched meanwhile would not get that message. So the message is
+//! *restricted* to the other readers. DDS reports only when some reader matched, and a reader gets its proxy up to two
+//! [`ANNOUNCEMENT_DELAY`]s later. The decision can therefore be wrong, and the last two methods detect when to warn.
 
 use super::relays::RelayId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
@@ -24,7 +26,7 @@ pub(super) struct Backlog {
     /// When the last message was restricted, and to which readers.
     last: Option<(Time, Recipients)>,
     matches: VecDeque<Time>,
-    /// When a message was last restricted although a matched reader may not have had its proxy at the time of publishing.
+    /// When a message was last restricted that had been published between a reader's match and its proxy.
     last_uncertain: Option<Time>,
 }
 

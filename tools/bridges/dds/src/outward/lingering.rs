@@ -13,19 +13,21 @@ use std::time::Duration;
 /// Fast DDS reader, so a writer outlasts each outage after which DDS would still deliver.
 pub(super) const LINGER: Duration = Duration::from_secs(30);
 
-/// A best-effort reader acknowledges nothing, and drops a message that it handles after it has learnt that the writer
-/// has ended.
+/// A writer stays at least this long: a best-effort reader acknowledges nothing, and drops a message if it learns of
+/// the writer's removal first.
 const MIN_LINGER: Duration = Duration::from_millis(200);
 
-/// Fast DDS counts a message as acknowledged when the lease of its reader ends. A writer that has waited this long may
-/// have waited for that, also if the bridge sees no acknowledgements.
+/// Fast DDS counts a message as acknowledged when its reader's lease expires. After a wait this long, that may be why
+/// the wait ended, so the bridge warns even if it cannot see acknowledgements.
 const SUSPECT_WAIT: Duration = Duration::from_secs(10);
 
-/// A reader that leaves sooner after the last message has ended by itself, before it could acknowledge.
+/// A reader that leaves within this time after the last message has exited by itself, and causes no warning.
 const ACKNOWLEDGEMENT_TIME: Duration = Duration::from_millis(300);
 
-/// A stalled reader keeps at most this many writers of one topic.
+/// At most this many writers of one topic linger, for example because a reader is stalled.
 const MAX_WRITERS: usize = 64;
+/// A writer beyond [`MAX_WRITERS`] is dropped only once it is this old.
+const MIN_SURPLUS_AGE: Duration = Duration::from_secs(2);
 
 const UNACKNOWLEDGED: &str =
     "the last messages of a publisher that has ended may be lost, because a DDS reader has not acknowledged them";
@@ -46,7 +48,7 @@ struct Entry {
     last_sending: Time,
     /// A journal's writer stays for all of [`LINGER`], so that the next publisher can continue with it.
     position: Option<JournalPosition>,
-    /// When the history ends for new readers. A reader that had matched the publisher has its proxy by then.
+    /// When a latched writer stops serving new readers. The readers that matched the publisher have proxies by then.
     closes_at: Option<Time>,
     /// The readers whose acknowledgement of the last message the bridge has not seen yet.
     awaited: Vec<Guid>,
@@ -58,7 +60,7 @@ struct Entry {
 }
 
 impl Entry {
-    /// Reads the acknowledgements, and returns whether DDS has all that it waits for.
+    /// Reads the acknowledgements, and returns whether DDS considers all messages acknowledged.
     fn review(&mut self, now: Time, state: &TopicState) -> bool {
         let mut writer = self.mirror.writer.lock();
         let is_acknowledged = writer.is_acknowledged();
@@ -77,7 +79,7 @@ impl Entry {
         !self.awaited.is_empty() || self.has_unseen_reader
     }
 
-    /// DDS reports that a reader has left just after it stops waiting for that reader.
+    /// Whether a reader has matched or left since the publisher left. DDS reports a reader as gone after it gives up.
     fn has_reader_left(&self) -> bool {
         self.mirror.writer.lock().last_match().is_some_and(|matched| matched > self.ended)
     }
@@ -85,7 +87,7 @@ impl Entry {
     /// Whether DDS may have stopped waiting because the lease of a reader has ended.
     fn may_have_lost(&self, has_reader_left: bool) -> bool {
         let waited = self.last_waiting - self.last_sending;
-        waited >= SUSPECT_WAIT || has_reader_left && self.lacks_acknowledgement() && waited >= ACKNOWLEDGEMENT_TIME
+        waited >= SUSPECT_WAIT || (has_reader_left && self.lacks_acknowledgement() && waited >= ACKNOWLEDGEMENT_TIME)
     }
 }
 
@@ -105,7 +107,7 @@ impl LingeringWriters {
         let is_followed = |reader: &Guid| mirror.writer.lock().unacknowledged(reader).is_some();
         let awaited = readers.iter().copied().filter(is_followed).collect();
         let has_unseen_reader = readers.iter().any(|reader| mirror.writer.lock().route(reader) != Route::Visible);
-        let entry = Entry {
+        self.entries.push(Entry {
             mirror,
             ended: now,
             last_sending: now,
@@ -115,11 +117,10 @@ impl LingeringWriters {
             has_unseen_reader,
             last_waiting: now,
             losses: Losses::default(),
-        };
-        self.entries.push(entry);
+        });
     }
 
-    /// A history ends with its publisher. So the writers that are due stay only for the current `readers`.
+    /// Limits each latched writer whose `closes_at` is due to the current `readers`: a history ends with its publisher.
     pub(super) fn close_histories(&mut self, now: Time, readers: impl Fn() -> Vec<Guid>) {
         for entry in &mut self.entries {
             if entry.closes_at.take_if(|due| *due <= now).is_some() {
@@ -132,7 +133,7 @@ impl LingeringWriters {
         self.entries.is_empty()
     }
 
-    /// Takes the writer that has the messages of a journal, if it is like `successor`. Also returns its last message.
+    /// Takes the writer of this journal if its endpoint equals that of `successor`. Also returns its last message.
     pub(super) fn take_over(&mut self, journal: u64, successor: &Mirror) -> Option<(Arc<Mirror>, u64)> {
         let fits = |entry: &Entry| {
             entry.position.is_some_and(|it| it.journal == journal) && entry.mirror.endpoint == successor.endpoint
@@ -154,9 +155,10 @@ impl LingeringWriters {
             self.last_match = self.last_match.max(matched.filter(|matched| *matched > entry.ended));
         }
         let is_recent = self.last_match.is_some_and(|matched| now - matched < 2 * ANNOUNCEMENT_DELAY);
-        if std::mem::take(&mut self.has_new_reader) && is_recent {
+        if self.has_new_reader && is_recent {
             losses::warn(now, topic, ENDED_HISTORY);
         }
+        self.has_new_reader = false;
     }
 
     /// Drops all writers, because the topic's last reader has left.
@@ -180,12 +182,13 @@ impl LingeringWriters {
         self.entries.retain_mut(|entry| {
             let is_acknowledged = entry.review(now, state);
             let idle = now - entry.last_sending;
-            let is_overdue = idle >= LINGER || (surplus > 0 && now - entry.mirror.created >= 10 * MIN_LINGER);
+            let is_overdue = idle >= LINGER || (surplus > 0 && now - entry.mirror.created >= MIN_SURPLUS_AGE);
             surplus = surplus.saturating_sub(1);
             if is_overdue {
                 has_given_up |= !is_acknowledged || entry.may_have_lost(entry.has_reader_left());
                 return false;
             }
+            // If DDS has just stopped waiting without an acknowledgement, stay to see whether it reports a lost reader.
             let may_lose_reader = entry.lacks_acknowledgement() && now - entry.last_waiting < MIN_LINGER;
             if idle < MIN_LINGER || entry.position.is_some() || !is_acknowledged || may_lose_reader {
                 return true;

@@ -1,4 +1,5 @@
-//! The DDS writers of local publishers. The main loop creates them, and the threads of the topics write to them.
+//! The DDS writers of local publishers, and the state that the writers of one topic share. The main loop creates the
+//! writers and registers them in [`Mirrors`]. The threads of the topics look them up there, and write to them.
 
 use crate::checkpoint::Checkpoint;
 use crate::deliveries::SuspectedLoss;
@@ -48,8 +49,8 @@ impl Mirror {
         Ok(Arc::new(Self { factory: factory.clone(), endpoint, writer, created: now, last_written: AtomicU64::new(0) }))
     }
 
-    /// Replaces the writer with an empty one. The bridge cannot follow a forwarded publisher without DDS readers, so the
-    /// old writer's history would be outdated for the next reader.
+    /// Replaces the writer with an empty one. The bridge does not read a forwarded publisher that has no DDS readers,
+    /// so the old writer's history would be outdated by the time the next reader comes.
     pub(super) fn clear_history(&self) {
         match (self.factory)(&self.endpoint) {
             Ok(empty) => *self.writer.lock() = empty,

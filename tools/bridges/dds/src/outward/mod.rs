@@ -1,8 +1,9 @@
-//! Topics from the domain to DDS.
+//! Forwards topics from the domain to DDS.
 //!
 //! Each local publisher has a DDS writer as its mirror, and each DDS reader has a relay as its proxy. The bridge reads
-//! a message through one of the matching relays and writes it once, and DDS delivers it to all readers. A volatile topic
-//! without DDS readers has no relay, and costs nothing.
+//! a message through one of the matching relays and writes it once, and DDS delivers it to all readers. A volatile
+//! topic without DDS readers has no relay, and costs nothing. A hidden *prefetch* relay fills a writer before any
+//! reader has a proxy: always for a latched publisher, and otherwise briefly after a reader has matched.
 //!
 //! [`Outward`] is the main loop's side. Each [`Topic`] runs in one of the [`threads`], and has a [`publication`] for each
 //! publisher. Start at `Publication::send` to follow a message.
@@ -119,7 +120,7 @@ impl Outward {
     pub(crate) fn expect_reader(&mut self, now: Time, gid: Gid, topic: &str) {
         let Lookup::Mirrored(mirror) = self.mirrors.find(&gid) else { return };
         if !is_latched(&mirror.endpoint) {
-            // Without a prefetch relay, the messages cross as soon as the reader has its proxy.
+            // If this fails, the messages still cross as soon as the reader has its proxy.
             let _ = self.start_prefetch(gid, &in_domain(&mirror.endpoint, topic), Some(now + 2 * ANNOUNCEMENT_DELAY));
         }
     }
@@ -131,7 +132,7 @@ impl Outward {
         }
     }
 
-    /// Returns a token that lives until the writers have all messages so far.
+    /// Returns a token that is dropped once all messages published so far were written to their DDS writers.
     pub(crate) fn catch_up(&self) -> Weak<()> {
         let token = Arc::new(());
         for topic in self.topics.values() {
@@ -198,14 +199,8 @@ impl Outward {
     fn topic(&mut self, name: &str) -> &mut TopicHandle {
         self.topics.entry(name.to_owned()).or_insert_with(|| {
             let (policy, counter) = (Policy::of(&self.settings, name, None), self.counters.of(name));
-            let (handle, topic) = Topic::new(
-                name,
-                self.own_node.context(),
-                self.mirrors.clone(),
-                policy,
-                counter,
-                self.checkpoint.clone(),
-            );
+            let (mirrors, checkpoint) = (self.mirrors.clone(), self.checkpoint.clone());
+            let (handle, topic) = Topic::new(name, self.own_node.context(), mirrors, policy, counter, checkpoint);
             self.threads.add(topic);
             handle
         })

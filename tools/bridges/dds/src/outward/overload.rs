@@ -1,5 +1,5 @@
-//! Notices that a publisher sends more than all its links carry. Some messages are then lost in any case, so the newest
-//! large message goes next, and not the oldest one within the depth.
+//! Detects that a publisher sends more than its links can carry. An overload begins when a message is lost to
+//! congestion, and ends when a message is written without waiting. Meanwhile, only the newest large message is sent.
 
 use crate::send_queue::{MAX_BURST_TIME, SHORT_DATAGRAM};
 use crate::writer::Congestion;
@@ -11,7 +11,7 @@ pub(super) struct Overload {
     wait: Option<Congestion>,
     /// When the current backlog began.
     waiting_since: Option<Time>,
-    /// Why a message was lost. `None`: a message has not had to wait since.
+    /// The congestion that caused the overload. `None`: there is no overload.
     cause: Option<Congestion>,
     /// How many large messages were written since the last small one. `None`: none was small.
     large_since_small: Option<u64>,
@@ -27,7 +27,7 @@ impl Overload {
         }
     }
 
-    /// Call this when messages were left out.
+    /// Call this when messages were skipped.
     pub(super) fn record_skip(&mut self) {
         self.cause = self.cause.or(self.wait);
     }
@@ -54,12 +54,11 @@ impl Overload {
         self.waiting_since.is_none_or(|since| now - since <= MAX_BURST_TIME)
     }
 
-    /// A publisher that mixes sizes keeps its depth, because the sizes of its waiting messages are not known.
+    /// True in an overload, unless one of the last `depth` messages was small: the queued ones might then be small too.
     pub(super) fn wants_only_newest(&self, depth: u64) -> bool {
         self.cause.is_some() && self.large_since_small.is_none_or(|count| count >= depth)
     }
 
-    /// Why messages were left out.
     pub(super) fn reason(&self) -> &'static str {
         match self.cause {
             None => "they were replaced or had expired before the bridge could write them to DDS",

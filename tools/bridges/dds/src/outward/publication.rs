@@ -1,4 +1,7 @@
-//! Sends the messages of one local publisher to its DDS writer.
+//! Sends the messages of one local publisher to its DDS writer. Start at [`Publication::send`].
+//!
+//! A [`Cursor`] reads the publisher's ring through a relay. While a rate limit or a congested link makes the writer
+//! pause, the messages stay in the ring, and [`Publication::limits`] decides which of them are skipped afterwards.
 
 use super::backlog::Backlog;
 use super::lingering::LingeringWriters;
@@ -31,8 +34,8 @@ use std::time::Duration;
 /// At most this many messages of one publisher are sent before the other publishers of the topic get their turn.
 const BATCH: usize = 64;
 
-/// Like [`MAX_BURST_TIME`] for a new writer, whose first messages have waited for it. Otherwise they would arrive late
-/// and all at once.
+/// Replaces [`MAX_BURST_TIME`] for a new writer. The messages that have waited for its creation would otherwise arrive
+/// late and all at once.
 const MAX_FIRST_BURST_TIME: Duration = Duration::from_millis(50);
 
 /// The pause after a lossless writer has refused a message because its history is full.
@@ -61,7 +64,8 @@ pub(super) struct Publication {
     first_burst: Option<(Time, u64)>,
     /// What the checkpoint has: see [`record_progress`](Self::record_progress). `None`: the checkpoint was not read yet.
     recorded: Option<u64>,
-    /// The time from which on the messages before the first relay cross: see [`go_back`](Self::go_back).
+    /// Messages from before the relay joined are sent if they were published after this time: see
+    /// [`go_back`](Self::go_back).
     since: Option<Time>,
     backlog: Backlog,
     overload: Overload,
@@ -100,8 +104,8 @@ fn depth(qos: &Qos) -> u64 {
     kept(qos.history, qos.depth).max(1).into()
 }
 
-/// A reader checks a lifespan by the timestamp. So a message with a lifespan gets its age by this computer's clock, if
-/// its timestamp is from a clock that differs: that of another computer, or this one's before it was set.
+/// The source timestamp to write. Readers check a lifespan against it. So if the original comes from a clock that
+/// differs (another computer's, or this one's before it was set), a message with a lifespan is stamped by this clock.
 fn timestamp_on_dds(message: &Peeked, writer: &Qos) -> i64 {
     let by_this_clock = ((wall() - message.age.as_secs_f64()) * 1e9) as i64;
     let differs = u128::from(by_this_clock.abs_diff(message.source_timestamp)) > CLOCK_TOLERANCE.as_nanos();
@@ -125,8 +129,8 @@ impl Publication {
         }
     }
 
-    /// Makes a new publication begin with the messages since this time, as far as the publisher still has them. While
-    /// nothing reads a publisher, it keeps only its newest message. A latched publisher's are in the writer anyway.
+    /// Makes a new volatile publication start with the messages since this time, as far as the publisher still has them
+    /// (without readers, only its newest). A latched publisher's messages are in the writer already.
     pub(super) fn go_back(&mut self, since: Time) {
         let qos = &self.publisher.qos;
         if history(qos) == 0 {
@@ -144,8 +148,9 @@ impl Publication {
         self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.has_key_history());
     }
 
-    /// Deals with the messages that earlier publishers have left in the journal. A new writer would send them to all
-    /// readers that DDS knows, as new messages.
+    /// Handles the messages that earlier publishers have left in this publisher's journal (a topic on disk). A new
+    /// writer would send them to all matched readers as new messages. So reuse the previous publisher's writer if it
+    /// still exists, and otherwise skip those messages if a reader is volatile.
     pub(super) fn continue_journal(
         &mut self,
         now: Time,
@@ -167,11 +172,8 @@ impl Publication {
         }
         if !self.volatile_readers(relays).is_empty() {
             self.cursor.go_to(progress.base, u64::MAX);
-            losses::warn(
-                now,
-                topic,
-                "the journal's earlier messages stay off DDS, where a volatile reader would get them",
-            );
+            let text = "the journal's earlier messages stay off DDS, where a volatile reader would get them";
+            losses::warn(now, topic, text);
         } else {
             log::warn!("{topic:?}: latched DDS readers get the journal's history, also those that already have it");
         }
@@ -197,7 +199,7 @@ impl Publication {
         state.review_deliveries(now, writer, &readers, &mut self.losses);
     }
 
-    /// Reports to the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
+    /// Reports each DDS reader's acknowledgements to the publisher. Returns the time of the next report.
     pub(super) fn confirm(&self, now: Time, relays: &Relays<RelayId>) -> Option<Time> {
         let writer = self.mirror.as_ref().map(|mirror| mirror.writer.lock());
         let sent = self.cursor.sequence;
@@ -238,7 +240,7 @@ impl Publication {
         self.count_dropped(counter);
     }
 
-    /// Sends the next messages, and returns when there is more to do without a new message.
+    /// Sends the next messages. Returns the time at which to call this again even without a new message.
     pub(super) fn send(&mut self, now: Time, relays: &Relays<RelayId>, state: &mut TopicState) -> Result<Option<Time>> {
         let progress = self.publisher.progress;
         let (Some(mirror), Some(relay)) = (self.mirror.clone(), self.publisher.relays(relays).next()) else {
@@ -284,9 +286,8 @@ impl Publication {
         let expected = if self.dds_readers().next().is_some() { self.cursor.sequence + 1 } else { 0 };
         if self.recorded.is_some_and(|recorded| recorded != expected) {
             self.recorded = Some(expected);
-            checkpoint
-                .entry(Section::LocalPublishers, &self.publisher.progress.gid.0)
-                .store([expected, 0, 0, 0, 0, 0, 0]);
+            let entry = checkpoint.entry(Section::LocalPublishers, &self.publisher.progress.gid.0);
+            entry.store([expected, 0, 0, 0, 0, 0, 0]);
         }
     }
 
@@ -302,7 +303,7 @@ impl Publication {
         }
     }
 
-    /// Counts what the cursor has left out, and returns that number. Nothing counts while no reader could miss it.
+    /// Counts the messages that the cursor has skipped, and returns their number. Without DDS readers, that is zero.
     fn count_dropped(&mut self, counter: &Counter) -> u64 {
         let dropped = std::mem::take(&mut self.cursor.dropped);
         if self.dds_readers().next().is_none() {
@@ -312,8 +313,8 @@ impl Publication {
         dropped
     }
 
-    /// Returns until when the first messages of a new writer wait for [its discovery](WRITER_DISCOVERY). That is for
-    /// messages which are sent once. A publisher that keeps sending needs its newest message to arrive in time.
+    /// Returns until when a new writer holds its first messages, so that readers can [discover it](WRITER_DISCOVERY).
+    /// That protects a one-off message. A publisher that keeps sending is not held, because it needs low latency.
     fn wait_for_discovery(&mut self, now: Time, mirror: &Mirror, relays: &Relays<RelayId>) -> Option<Time> {
         let ready = mirror.created + WRITER_DISCOVERY;
         let would_miss = |reader: &Guid| {
@@ -332,6 +333,8 @@ impl Publication {
         (!keeps_sending).then_some(ready)
     }
 
+    /// Which waiting messages are still sent: all for a lossless writer, the newest in an overload, and otherwise the
+    /// writer's depth plus a short burst. The user's `--topic` settings take precedence.
     fn limits(&self, now: Time, mirror: &Mirror, budget: &Budget) -> Limits {
         let (policy, writer_qos) = (budget.policy, &mirror.endpoint.qos);
         let since = self.since.filter(|_| self.cursor.sequence < self.cursor.bound);
@@ -345,16 +348,10 @@ impl Publication {
         if self.overload.wants_only_newest(depth(writer_qos)) && history(&self.publisher.qos) == 0 {
             return Limits { newest: Some(1), ..limits };
         }
-        let burst_time = if now - mirror.created < MAX_BURST_TIME && !self.has_written {
-            MAX_FIRST_BURST_TIME
-        } else {
-            MAX_BURST_TIME
-        };
-        Limits {
-            newest: Some(depth(writer_qos)),
-            burst: self.overload.allows_burst(now).then_some(burst_time),
-            ..limits
-        }
+        let is_new_writer = now - mirror.created < MAX_BURST_TIME && !self.has_written;
+        let burst_time = if is_new_writer { MAX_FIRST_BURST_TIME } else { MAX_BURST_TIME };
+        let burst = self.overload.allows_burst(now).then_some(burst_time);
+        Limits { newest: Some(depth(writer_qos)), burst, ..limits }
     }
 
     /// Writes or skips the next message. Returns when to try again if that is not possible now.
@@ -370,9 +367,11 @@ impl Publication {
         let readers: Vec<Guid> = self.dds_readers().copied().collect();
         // Without readers, a latched message only goes into the writer's history.
         let uses_network = !readers.is_empty() || history(&self.publisher.qos) == 0;
-        if let Some(free) = state.budget.spent_until(now).filter(|_| uses_network) {
-            return Ok(Some(free));
+        match state.budget.spent_until(now) {
+            Some(free) if uses_network => return Ok(Some(free)),
+            _ => {}
         }
+        // A reader in Fast DDS's shared memory bypasses the send queues, so it does not wait for them.
         let can_wait = |writer: &dyn Writer| readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
         if let Some(congestion) = writer.congestion(now).filter(|_| can_wait(&**writer)) {
             self.overload.record_wait(now, congestion);
@@ -423,7 +422,7 @@ impl Publication {
                 return Ok(Some(now + RETRY_DELAY));
             }
             Err(reason) => {
-                // A full writer would block for each remaining message of a publisher that has left.
+                // If the publisher has left, drop all its messages: a full writer would block for each of them.
                 let last = if ring.progress.has_left { ring.progress.head } else { self.cursor.sequence };
                 self.cursor.put_back();
                 self.cursor.drop_to(last);

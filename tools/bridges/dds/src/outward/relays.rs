@@ -18,12 +18,10 @@ use std::collections::{HashMap, HashSet};
 /// the bridge has written it.
 pub(super) const RELAY_DEPTH: u32 = 100;
 
-/// Identifies a relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum RelayId {
     /// The proxy of a DDS reader.
     Dds(Guid),
-    /// A hidden relay: see [`PrefetchRelays`].
     Prefetch(u64),
 }
 

@@ -89,7 +89,7 @@ impl IdleTopics {
             return;
         }
         if updated.is_ok() && topic.is_behind() {
-            // The topic is handed over once the thread exists. Without a thread, this one sends the messages.
+            // Hand the topic over only after the spawn has succeeded. Otherwise this thread sends the messages itself.
             let (hand_over, received) = sync_channel(1);
             let (context, commands) = (self.context.clone(), self.commands.clone());
             let work = move || {
@@ -144,7 +144,7 @@ fn serve_until_idle(mut topic: Box<Topic>, context: &Arc<Context>, commands: &In
         if let Err(reason) = send_and_wait(&mut topic, context, idle_at) {
             warn(&topic, &reason);
             std::thread::sleep(ERROR_BACKOFF);
-            // Only an update notices that the topic has ended.
+            // Update anyway, because that is what sets `has_ended`.
             let _ = topic.update(now());
         }
     }

@@ -1,4 +1,7 @@
-//! One topic on its way to DDS: its relays, and the publishers that match them.
+//! One topic on its way to DDS: its relays, and a [`Publication`] for each local publisher that matches them.
+//!
+//! The main loop sends [`Change`]s through a [`TopicHandle`]. The topic's thread alternates between [`Topic::update`]
+//! and [`Topic::send`]. After a publisher has left, its writer *lingers* until the last messages are delivered.
 
 use super::lingering::{JournalPosition, LingeringWriters, LINGER};
 use super::mirror::{Lookup, Mirror, Mirrors, TopicState};
@@ -39,8 +42,8 @@ pub(super) struct Fallback {
 
 /// What the main loop asks of a topic.
 pub(super) enum Change {
-    /// The fallback is `None` if a rule might deny the node of such a publisher. With a time, the publishers that only
-    /// this relay matches begin with their messages since then.
+    /// Adds or replaces a relay. It has no fallback if a rule might deny an unknown node. With a time, the publishers
+    /// that no other relay matches start with their messages since that time.
     Add(RelayId, Relay, Option<Box<Fallback>>, Option<Time>),
     Remove(RelayId),
     /// The writer of this publisher belongs to a participant that was replaced.
@@ -104,10 +107,11 @@ pub(super) struct Topic {
     /// The publisher that last used up the topic's rate limits. The one after it goes first in the next `send`.
     last_spender: Gid,
     lingering: LingeringWriters,
-    /// The publishers that have left and whose messages are written, and since when. A relay that has joined such a
-    /// publisher may reach the topic only afterwards, and then reports it as a new one.
+    /// The publishers that have left and whose messages are all written, and since when. A relay that is added late may
+    /// report such a publisher as a new one, which must then be ignored.
     retired: HashMap<Gid, Time>,
-    tokens: Vec<Arc<()>>,
+    /// See [`Change::CatchUp`].
+    catch_up_tokens: Vec<Arc<()>>,
 }
 
 impl Topic {
@@ -139,7 +143,7 @@ impl Topic {
             last_spender: Gid::default(),
             lingering: LingeringWriters::default(),
             retired: HashMap::new(),
-            tokens: Vec::new(),
+            catch_up_tokens: Vec::new(),
         };
         (handle, topic)
     }
@@ -188,7 +192,7 @@ impl Topic {
                     if let (RelayId::Dds(guid), Some(fallback)) = (id, fallback) {
                         self.fallbacks.insert(guid, fallback);
                     }
-                    // A publisher is read from where its oldest relay has joined.
+                    // Poll after each relay, so that a publisher is read from the point where its oldest relay joined.
                     self.poll()?;
                     if let Some(since) = since {
                         self.go_back(id, since);
@@ -201,7 +205,7 @@ impl Topic {
                         publication.withdraw_writer();
                     }
                 }
-                Ok(Change::CatchUp(token)) => self.tokens.push(token),
+                Ok(Change::CatchUp(token)) => self.catch_up_tokens.push(token),
                 Err(reason) => {
                     self.has_ended = reason == TryRecvError::Disconnected;
                     return self.poll();
@@ -231,7 +235,8 @@ impl Topic {
             publication.record_progress(&self.state.checkpoint);
             let Publication { publisher, mirror, has_written, .. } = publication;
             let is_wanted = matches!(self.mirrors.find(&publisher.progress.gid), Lookup::Mirrored(_));
-            if let Some(mirror) = mirror.filter(|_| is_wanted && has_written && history(&publisher.qos) > 0) {
+            let Some(mirror) = mirror else { continue };
+            if is_wanted && has_written && history(&publisher.qos) > 0 {
                 mirror.clear_history();
             }
         }
@@ -250,7 +255,7 @@ impl Topic {
         })
     }
 
-    /// Sends the new messages of all publishers, and returns when there is more to do without a new message.
+    /// Sends the new messages of all publishers. Returns the time at which to call this again even without a message.
     pub(super) fn send(&mut self, now: Time) -> Result<Option<Time>> {
         self.retire_publications(now);
         let Outbound { relays, publications, .. } = &mut self.outbound;
@@ -271,8 +276,8 @@ impl Topic {
         self.lingering
             .close_histories(now, || self.outbound.relays.keys().filter_map(RelayId::guid).copied().collect());
         self.lingering.expire(now, &self.state);
-        if !self.tokens.is_empty() && !self.lacks_history() {
-            self.tokens.clear();
+        if !self.catch_up_tokens.is_empty() && !self.lacks_history() {
+            self.catch_up_tokens.clear();
         }
         Ok(least([due, (!self.lingering.is_empty()).then(|| now + POLL_INTERVAL)]))
     }
@@ -286,9 +291,10 @@ impl Topic {
             }
             publication.publisher.forget(relays);
             let sequence = publication.cursor.sequence;
-            let journal = publication.publisher.progress.journal.filter(|_| publication.dds_readers().next().is_some());
-            if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
+            let Some(mirror) = publication.mirror.take() else { return false };
+            if publication.has_written {
                 let readers: Vec<Guid> = publication.dds_readers().copied().collect();
+                let journal = if readers.is_empty() { None } else { publication.publisher.progress.journal };
                 self.lingering.add(now, mirror, &readers, journal.map(|journal| JournalPosition { journal, sequence }));
                 self.retired.retain(|_, since| now - *since < LINGER);
                 self.retired.insert(*gid, now);

@@ -1,4 +1,7 @@
-//! The filters that keep some messages from some readers, which the RMW API cannot do.
+//! Filters for outgoing datagrams that keep some messages from some readers, which the RMW API cannot do.
+//!
+//! [`HistoryFilter`] and [`BacklogFilter`] keep old messages from readers that would not get them on plain DDS.
+//! [`AnnouncementFilter`] protects peers that run ROS 2 Humble.
 
 use super::rtps::{self, is_addressed};
 use crate::announcement::TOPIC;
@@ -13,17 +16,17 @@ struct History {
     volatile_readers: Vec<Guid>,
 }
 
-/// What to do with a datagram that carries such a history.
+/// What to do with a datagram that carries a message which [`HistoryFilter`] withholds from some reader.
 pub(super) struct Verdict {
     /// A datagram that has to be sent first.
     pub(super) gaps: Vec<u8>,
     pub(super) is_for_excluded_reader: bool,
 }
 
-/// Keeps a history that a writer gets late from the volatile readers that the writer has already matched.
+/// Keeps a history from volatile readers, if it is written only after they have matched the writer.
 ///
 /// DDS would send it to them as new messages. So the first transmission is dropped, and the volatile readers get a GAP,
-/// by which a writer declares messages irrelevant. The reliable latched readers ask for the history after a heartbeat.
+/// by which a writer declares messages irrelevant. The reliable latched readers request the history after a heartbeat.
 ///
 /// The history of a publisher that has ended is withheld in the same way, from the readers that have come since.
 #[derive(Default)]
@@ -79,8 +82,8 @@ impl HistoryFilter {
     }
 }
 
-/// A restriction ends, because a reader that never gets a proxy would ask forever. The other readers have their GAPs
-/// by then, or have lost their leases.
+/// Restrictions expire, because a reader that the bridge never learns of would request the message forever. By then,
+/// the other readers have received their GAPs, or their leases have expired.
 pub(super) const RESTRICTION_TIME: Duration = Duration::from_secs(40);
 
 /// Which readers get a message.
@@ -94,7 +97,7 @@ impl Recipients {
     /// Cyclone DDS applies a message or a GAP to all readers of a participant, whichever of them is addressed.
     pub(crate) fn reaches(&self, reader: &Guid) -> bool {
         let participant = reader.participant();
-        self.included.iter().any(|it| it == reader || participant.is_cyclone() && it.participant() == participant)
+        self.included.iter().any(|it| it == reader || (participant.is_cyclone() && it.participant() == participant))
     }
 
     pub(crate) fn add(&mut self, reader: Guid, is_included: bool) {
@@ -123,7 +126,7 @@ impl BacklogFilter {
     /// Call this before the writer sends its message with this number.
     pub(crate) fn add(&mut self, writer: Guid, sequence: u64, recipients: Recipients, now: Time) {
         let restrictions = self.0.entry(writer).or_default();
-        // The second condition holds unless the writer has refused the message before.
+        // Drop the expired restrictions, and one for this same number, which remains if the writer refused the message.
         restrictions.retain(|it| now < it.until && *it.messages.start() < sequence);
         let until = now + RESTRICTION_TIME;
         match restrictions.last_mut() {
@@ -152,8 +155,12 @@ impl BacklogFilter {
         let find = |(sequence, address): (u64, Guid)| {
             Some((restrictions.iter().rfind(|it| now < it.until && it.messages.contains(&sequence))?, address))
         };
-        rtps::messages(datagram).into_iter().find_map(find)?;
+        let is_restricted = rtps::messages(datagram).into_iter().find_map(find).is_some();
+        if !is_restricted {
+            return None;
+        }
         let mut replacements = Vec::new();
+        // With a size of zero, each piece has a single message or fragment.
         for single in rtps::cut(datagram, 0) {
             let Some((Restriction { messages, recipients, .. }, address)) =
                 rtps::messages(&single).pop().and_then(find)
@@ -185,9 +192,9 @@ const MAX_UNIDENTIFIED_PEERS: usize = 1024;
 
 /// Pauses the bridge's [announcements](crate::announcement) while a peer that may run ROS 2 Humble is unidentified.
 ///
-/// Fast DDS sends an announcement as soon as it has discovered a reader. But the bridge sees the description of that
-/// reader first, and one of Humble has no type hash. All announcements pause, because the bridge cannot tell which port
-/// belongs to that reader.
+/// An announcement in the newer form can crash such a peer, and Fast DDS sends one as soon as it discovers a reader.
+/// But the bridge sees the reader's discovery data first, which lacks a type hash on Humble. The announcements to all
+/// peers pause, because the bridge cannot tell which port belongs to that reader.
 #[derive(Default)]
 pub(crate) struct AnnouncementFilter {
     /// The writers of the bridge's announcements.

@@ -4,7 +4,8 @@
 //! all other writers, also those whose readers are on another interface. Here no send blocks. A writer that is faster
 //! than its links finds out with [`SendQueues::is_congested`] that it should pause.
 //!
-//! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] of its host.
+//! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] (queue and
+//! socket) of its host. A host that falls too far behind skips whole messages.
 
 mod filters;
 mod path;
@@ -39,7 +40,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Each path to another computer has a socket. Further hosts get their datagrams directly from Fast DDS.
 const MAX_PATHS: usize = 256;
 
-/// The counts of Fast DDS would need more than a year to reach this.
+/// The first count of an added heartbeat. It must exceed Fast DDS's own counts, which need over a year to get there.
 const FIRST_COUNT: u32 = 1 << 30;
 
 pub(crate) struct SendQueues<S> {
@@ -96,6 +97,7 @@ impl<S: Socket> SendQueues<S> {
         let Some(path) = self.paths.get_mut(&key) else { return false };
         let rewritten = self.heartbeats.rewrite(&writer, bytes);
         let bytes = rewritten.as_deref().unwrap_or(bytes);
+        // A withheld history is dropped at its first transmission, and later only if it is for an excluded reader.
         if let Some(Verdict { gaps, is_for_excluded_reader }) = self.history_filter.check(&writer, bytes) {
             path.send(writer, port, &gaps, now);
             if is_for_excluded_reader || transmission.is_some() {
@@ -104,21 +106,19 @@ impl<S: Socket> SendQueues<S> {
         }
         let mut coalescer = None;
         if let Some(Transmission { destinations, sequence, depth, good_links, .. }) = transmission {
-            // The first datagram decides for the whole message.
-            let index = destinations.iter().position(|it| it.path == key && it.port == port).unwrap_or_else(|| {
-                let other_port = destinations.iter().find(|it| it.path == key).map(|it| it.skipped.clone());
-                let skipped = other_port.or_else(|| Some(path.make_room(&writer, (*sequence)?, *depth, now)));
+            // A message's first datagram decides whether this host skips messages, and whether it gets long ones.
+            let known = destinations.iter().position(|it| it.path == key && it.port == port);
+            let index = known.unwrap_or(destinations.len());
+            if known.is_none() {
+                let skipped = match (destinations.iter().find(|it| it.path == key), *sequence) {
+                    (Some(other_port), _) => other_port.skipped.clone(),
+                    (None, Some(sequence)) => path.make_room(&writer, sequence, *depth, now),
+                    (None, None) => Vec::new(),
+                };
                 let is_lossless = key.local_port.is_some() || good_links.lossless_hosts.contains(&key.host);
                 let coalescer = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Coalescer::default);
-                destinations.push(Destination {
-                    path: key,
-                    port,
-                    writer,
-                    skipped: skipped.unwrap_or_default(),
-                    coalescer,
-                });
-                destinations.len() - 1
-            });
+                destinations.push(Destination { path: key, port, writer, skipped, coalescer });
+            }
             if sequence.is_some_and(|sequence| destinations[index].skipped.contains(&sequence)) {
                 return true;
             }
@@ -144,7 +144,7 @@ impl<S: Socket> SendQueues<S> {
         }
     }
 
-    /// Sends what remains of a message when Fast DDS has written it.
+    /// Call this after Fast DDS has written a message. Flushes the joined fragments, and adds a heartbeat if useful.
     pub(crate) fn finish(&mut self, transmission: &mut Transmission, now: Time) {
         for destination in &mut transmission.destinations {
             let Destination { path: key, port, writer, .. } = *destination;
@@ -157,8 +157,8 @@ impl<S: Socket> SendQueues<S> {
             let first_wanted = flow.as_ref().and_then(|flow| flow.first_wanted(message, transmission.depth?));
             let low_latency_readers = &transmission.good_links.low_latency_readers;
             if let (Some(first), Some(flow)) = (first_wanted, flow) {
-                // Until this heartbeat arrives, the message before can be repaired. A GAP would also end the wait for
-                // the skipped messages, but Fast DDS can hang on it if another link has brought a part of one.
+                // The host is overloaded. This heartbeat ends its wait for the skipped messages, and until then the
+                // previous one can be repaired. A GAP could hang Fast DDS, if another link has brought a fragment.
                 let datagram = self.heartbeats.add(&writer, &[ALL_READERS], &(first..=message));
                 flow.push(Queued { port, datagram, since: now, message });
                 transmission.given_up = transmission.given_up.max(first - 1);
@@ -184,8 +184,8 @@ impl<S: Socket> SendQueues<S> {
         self.paths.values().filter(|path| path.is_socket_full).map(|path| &path.socket)
     }
 
-    /// Whether the writer of this message should pause, because each host that `can_take` another one has a backlog. One
-    /// slow host does not make the other hosts wait.
+    /// Whether the writer of this message should pause, because each of its hosts has a backlog or is refused by
+    /// `can_take`. So one slow host does not make the other hosts wait.
     pub(crate) fn is_congested(
         &self,
         transmission: &Transmission,
@@ -209,7 +209,7 @@ impl<S: Socket> SendQueues<S> {
     }
 }
 
-struct Writer {
+struct HeartbeatState {
     count: u32,
     /// The readers need not wait for the messages before this one.
     first_wanted: u64,
@@ -220,11 +220,11 @@ struct Writer {
 /// A reader ignores a heartbeat unless its count is higher than the last one. So once a heartbeat was added, all
 /// heartbeats of that writer get their counts here.
 #[derive(Default)]
-pub(crate) struct Heartbeats(HashMap<Guid, Writer>);
+pub(crate) struct Heartbeats(HashMap<Guid, HeartbeatState>);
 
 impl Heartbeats {
-    fn writer(&mut self, guid: &Guid) -> &mut Writer {
-        self.0.entry(*guid).or_insert(Writer { count: FIRST_COUNT, first_wanted: 1 })
+    fn writer(&mut self, guid: &Guid) -> &mut HeartbeatState {
+        self.0.entry(*guid).or_insert(HeartbeatState { count: FIRST_COUNT, first_wanted: 1 })
     }
 
     /// A datagram that makes these readers report which of the messages they lack, and stop waiting for earlier ones.

@@ -24,8 +24,8 @@ pub(crate) const SHORT_DATAGRAM: usize = 8000;
 /// The longest datagram that Fast DDS receives by default.
 pub(super) const MAX_DATAGRAM: usize = 65_500;
 
-/// A burst is sent completely, even beyond the publisher's depth, if its backlog lasts no longer than this. A longer
-/// backlog is a stream that is too fast for its link, however briefly each message has waited so far.
+/// A burst is sent completely, even beyond the publisher's depth, if its backlog lasts no longer than this. A backlog
+/// that lasts longer means that the stream is too fast for the link, even if no single message has waited long.
 pub(crate) const MAX_BURST_TIME: Duration = Duration::from_millis(500);
 
 /// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
@@ -37,7 +37,7 @@ const SLOW_TIME: Duration = Duration::from_secs(30);
 /// A flow drops what exceeds this, as a network would.
 const MAX_QUEUED_BYTES: usize = 1 << 30;
 
-/// How Fast DDS wanted to send a datagram.
+/// The local side of a path, which identifies the link that Fast DDS chose for a datagram.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Via {
     /// From this local address. All participants share the path, because they share the link.
@@ -75,7 +75,7 @@ pub(crate) struct Load {
 #[derive(Clone, Copy)]
 pub(crate) struct Depth {
     pub(crate) of_writer: u64,
-    /// The same for a host whose [`Flow`] is overloaded.
+    /// The depth that applies instead while the [`Flow`] to a host is overloaded.
     pub(crate) in_overload: u64,
 }
 
@@ -138,8 +138,8 @@ impl<S: Socket> Path<S> {
         Backlog { bytes: flow.bytes, age: flow.next().map_or(Duration::ZERO, |next| now - next.since) }
     }
 
-    /// Call this before the first datagram of a topic's message. Returns the messages that the host misses because its
-    /// link is behind. Without a depth, that is the new message itself, and a reliable reader gets it when it asks.
+    /// Call this before the first datagram of a topic's message. Returns the messages that the host skips because its
+    /// link is behind. Without a depth, the new message itself is skipped, and a reliable reader gets it on request.
     pub(super) fn make_room(&mut self, writer: &Guid, message: u64, depth: Option<Depth>, now: Time) -> Vec<u64> {
         let is_far_behind = self.backlog(writer, now).age > 2 * MAX_BURST_TIME;
         match (self.flows.get_mut(writer), depth) {
@@ -200,7 +200,7 @@ impl<S: Socket> Path<S> {
         self.filled = (now, load.waiting);
     }
 
-    /// Updates the window, as a moving average over [`WINDOW_TIME`].
+    /// Updates the window, as a moving average over [`WINDOW_TIME`]. A window below `MAX_DATAGRAM` means a slow link.
     fn measure_link(&mut self, load: Load, now: Time) {
         let unsent = load.waiting;
         let (filled_at, unsent_then) = self.filled;
@@ -240,10 +240,10 @@ struct Waiting {
 
 /// The queued datagrams of one writer for one host.
 ///
-/// A writer waits only for its fastest host. So the flow to a slower host falls behind, until messages have been
-/// waiting for [`MAX_BURST_TIME`] and one is no longer within the writer's depth. The flow is then overloaded until it
-/// is empty: each new message replaces those that have not begun. A message that has begun is finished, and its repairs
-/// go first.
+/// A writer waits only for its fastest host, so the flow to a slower host falls behind. The flow becomes *overloaded*
+/// when its backlog has lasted for [`MAX_BURST_TIME`] and exceeds the writer's depth, and stays so until it is empty.
+/// In an overload, each new message replaces those of which nothing was sent yet. A partly sent message is finished,
+/// and retransmissions go first.
 #[derive(Default)]
 pub(super) struct Flow {
     /// The virtual time of fair queuing: it advances by each byte that the flow sends. All flows of a path share the
@@ -251,12 +251,13 @@ pub(super) struct Flow {
     virtual_time: u64,
     bytes: usize,
     queue: VecDeque<Queued>,
+    /// The messages and fragments in `queue`, for finding duplicates.
     parts: HashSet<(u16, Part)>,
     waiting: VecDeque<Waiting>,
     /// When `waiting` was last empty.
     waiting_since: Time,
     is_overloaded: bool,
-    /// The messages within the writer's depth that the host does not get. A reliable reader asks for them.
+    /// The recent messages that were skipped. A reliable reader requests them, but those retransmissions are dropped.
     skipped: BTreeSet<u64>,
 }
 
@@ -303,7 +304,7 @@ impl Flow {
     }
 
     pub(super) fn push(&mut self, queued: Queued) {
-        // A heartbeat makes a reader ask for all that it lacks, which includes what is still queued here.
+        // Drop needless retransmissions: after a heartbeat, a reader also requests what is still queued here.
         let parts: Vec<_> = queued.parts().collect();
         let is_queued = |&(port, part): &(u16, Part)| {
             self.parts.contains(&(port, part)) || self.parts.contains(&(port, part.for_all_participants()))

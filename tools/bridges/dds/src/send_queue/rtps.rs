@@ -1,4 +1,7 @@
-//! Reads from an RTPS datagram which writer has sent it, and which parts of messages it carries.
+//! Parses, splits, rewrites and builds RTPS datagrams for the send queues.
+//!
+//! A datagram is a header of 20 bytes, followed by submessages. Each submessage begins with its kind, its flags (bit 0:
+//! little endian) and its length. The offsets here are those of the RTPS specification, section 9.4.5.
 
 use crate::entity::{Guid, ParticipantId};
 use std::ops::RangeInclusive;
@@ -16,6 +19,12 @@ const NACK_FRAG: u8 = 0x12;
 const HEARTBEAT_FRAG: u8 = 0x13;
 const DATA: u8 = 0x15;
 const DATA_FRAG: u8 = 0x16;
+
+/// Offsets in the body of a `DATA` or `DATA_FRAG` submessage.
+const DATA_READER: usize = 4;
+const DATA_WRITER: usize = 8;
+const DATA_SEQUENCE: usize = 12;
+const FIRST_FRAGMENT: usize = 20;
 
 /// A message or a fragment of one, with the reader to which it is addressed. The bytes are only compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -88,20 +97,21 @@ pub(super) fn cut(datagram: &[u8], size: usize) -> Vec<Vec<u8>> {
 }
 
 /// Splits a datagram before its first fragment. The preamble has the header, the destination and the timestamp. `None`:
-/// the datagram has no fragment, or something after it that another datagram could not follow.
+/// the datagram has no fragment there, or ends so that no further fragments could be appended.
 pub(super) fn split_preamble(datagram: &[u8]) -> Option<(&[u8], &[u8])> {
     let is_context = |submessage: &&[u8]| matches!(submessage[0], INFO_DST | INFO_TS);
     let preamble: usize = whole_submessages(datagram).take_while(is_context).map(<[u8]>::len).sum();
     let mut rest = whole_submessages(datagram).skip_while(is_context).peekable();
     let begins_with_fragment = rest.peek()?[0] == DATA_FRAG;
+    // A length of zero means "up to the end of the datagram", and submessages are aligned to 4 bytes.
     let can_be_followed = |it: &[u8]| it[0] != INFO_DST && it[2..4] != [0, 0] && it.len() % 4 == 0;
     (begins_with_fragment && rest.all(can_be_followed)).then(|| datagram.split_at(HEADER + preamble))
 }
 
-/// The datagrams of readers, and encrypted datagrams, have the GUID of their participant with an entity ID of zero.
+/// The writer that sent a datagram. For a reader's or an encrypted datagram, the entity ID of the result is zero.
 pub(super) fn writer(datagram: &[u8]) -> Guid {
     let entity = submessages(datagram).find_map(|(kind, body)| match kind {
-        DATA | DATA_FRAG => body.get(8..12),
+        DATA | DATA_FRAG => body.get(DATA_WRITER..DATA_WRITER + 4),
         HEARTBEAT | HEARTBEAT_FRAG | GAP => body.get(4..8),
         _ => None,
     });
@@ -119,16 +129,15 @@ pub(super) fn parts(datagram: &[u8]) -> Vec<Part> {
         }
         let fragment = match kind {
             DATA => [0; 4],
-            DATA_FRAG => *body.get(20..)?.first_chunk()?,
+            DATA_FRAG => *body.get(FIRST_FRAGMENT..)?.first_chunk()?,
             _ => return None,
         };
-        Some(Part { message: *body.get(4..)?.first_chunk()?, fragment, destination })
+        Some(Part { message: *body.get(DATA_READER..)?.first_chunk()?, fragment, destination })
     };
     submessages(datagram).filter_map(part).collect()
 }
 
-/// The sequence number of each message or fragment, and the reader to which it is addressed. A part of that GUID is zero
-/// if there are several readers.
+/// The sequence number of each message or fragment, and the reader to which it is addressed (see [`is_addressed`]).
 pub(super) fn messages(datagram: &[u8]) -> Vec<(u64, Guid)> {
     let mut destination = ParticipantId([0; 12]);
     let message = |submessage: &[u8]| {
@@ -136,7 +145,8 @@ pub(super) fn messages(datagram: &[u8]) -> Vec<(u64, Guid)> {
         if submessage[0] == INFO_DST {
             destination = ParticipantId(*body.first_chunk()?);
         }
-        let found = (sequence_at(submessage, 12)?, destination.guid(*body.get(4..)?.first_chunk()?));
+        let reader = destination.guid(*body.get(DATA_READER..)?.first_chunk()?);
+        let found = (sequence_at(submessage, DATA_SEQUENCE)?, reader);
         matches!(submessage[0], DATA | DATA_FRAG).then_some(found)
     };
     whole_submessages(datagram).filter_map(message).collect()
@@ -162,7 +172,7 @@ pub(crate) struct Acknowledgement {
     pub(crate) requested: Vec<u64>,
 }
 
-/// The acknowledgements in a datagram, which may have any content.
+/// The acknowledgements in a datagram. The datagram is untrusted, and need not be RTPS.
 pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowledgement> + '_ {
     let mut destination = None;
     let rtps = if sender(datagram).is_some() { datagram } else { &[] };
@@ -177,6 +187,7 @@ pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowle
         let writer = destination?.guid(*body.get(4..)?.first_chunk()?);
         let reader = sender(datagram)?.guid(*body.first_chunk()?);
         let expected = sequence_at(submessage, 8)?;
+        // The body has a bit count at 16, and from 20 a bitmap of missing messages, most significant bit first.
         let is_set =
             |bit: &u32| word_at(submessage, 20 + *bit as usize / 32 * 4).is_some_and(|it| it << (bit % 32) >> 31 == 1);
         let missing = (0..word_at(submessage, 16)?.min(256)).filter(is_set);
@@ -187,7 +198,7 @@ pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowle
     })
 }
 
-/// The parameters of each reader that a peer describes in a datagram, which may have any content.
+/// The discovery parameters of each reader that a peer announces in a datagram. The datagram is untrusted.
 pub(super) fn described_readers(datagram: &[u8]) -> impl Iterator<Item = Vec<(u16, &[u8])>> {
     const SUBSCRIPTIONS_WRITER: [u8; 4] = [0, 0, 4, 0xc2];
     const HAS_INLINE_QOS: u8 = 2;
@@ -231,6 +242,7 @@ pub(super) fn addressed_to(datagram: &[u8], reader: &Guid) -> Vec<u8> {
     let mut copy = datagram[..HEADER].to_vec();
     for submessage in whole_submessages(datagram) {
         if let (DATA | DATA_FRAG, Some(after_reader)) = (submessage[0], submessage.get(12..)) {
+            // Insert the reader's participant as the destination, and replace the reader's entity ID.
             copy.extend([INFO_DST, 0, 0, 12]);
             copy.extend(reader.participant().0);
             copy.extend([&submessage[..8], &reader.0[12..], after_reader].concat());

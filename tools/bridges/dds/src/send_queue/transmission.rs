@@ -6,7 +6,7 @@ use crate::entity::Guid;
 use std::collections::HashSet;
 use std::net::IpAddr;
 
-/// What the readers of a writer [have shown](crate::deliveries) about their links.
+/// The links that the readers' [acknowledgements](crate::deliveries) have shown to be good.
 #[derive(Default)]
 pub(crate) struct GoodLinks {
     /// These hosts get the fragments in long datagrams.
@@ -42,8 +42,9 @@ impl Transmission {
         Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, given_up: 0 }
     }
 
-    /// One of the addresses of a peer, and how many messages were skipped on all its addresses because of this message.
-    /// A peer that gets its datagrams by multicast or on this computer may be behind any such path.
+    /// How many messages a peer with these `addresses` misses because of this message, with one of the addresses. A
+    /// message is missed only if it was skipped on all of them. If the peer's path is unknown (no addresses, multicast,
+    /// or a local port), the path with the most skipped messages counts.
     pub(crate) fn skipped(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<(IpAddr, u64)> {
         let is_of_peer = |it: &&Destination| addresses.is_none_or(|addresses| addresses.contains(&it.path.host));
         let mut paths: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();

@@ -4,9 +4,10 @@ use super::sockets::{self, RECEIVE_BUFFER};
 use crate::environment::fast_dds_settings;
 use crate::send_queue::SHORT_DATAGRAM;
 
-/// The libraries with which the bridge was run.
+/// The versions of Fast DDS with which the bridge was tested.
 const KNOWN_LIBRARIES: [&str; 2] = ["libfastrtps.so.2.14", "libfastdds.so.3.2"];
 
+/// The consequences if the bridge cannot reorder outgoing datagrams, or cannot read their contents.
 const SENDING: &str = "Bulk data can delay commands";
 const READING: &str = "The bridge does not notice which messages and requests are lost on the way, and old messages \
                        can reach a new volatile reader";
@@ -18,8 +19,9 @@ extern "C" {
 /// How Fast DDS runs in this process.
 #[derive(Clone)]
 pub(crate) struct Setup {
-    /// The name of the file.
+    /// The file name of the loaded Fast DDS library.
     library: String,
+    /// history.cc has replaced the function of Fast DDS that can hang on a withdrawn message.
     is_history_fixed: bool,
     pub(crate) is_secured: bool,
     pub(crate) has_tcp: bool,

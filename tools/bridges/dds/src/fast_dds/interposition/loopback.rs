@@ -60,6 +60,7 @@ fn request(address: SocketAddrV4) -> Vec<u8> {
     request
 }
 
+/// Reads the first two values of the attribute `INET_DIAG_SKMEMINFO`: the used bytes and the size of the buffer.
 fn parse(reply: &[u8]) -> Option<Load> {
     let half_word = |offset: usize| Some(u16::from_ne_bytes(*reply.get(offset..)?.first_chunk()?));
     let word = |offset: usize| Some(u32::from_ne_bytes(*reply.get(offset..)?.first_chunk()?) as usize);

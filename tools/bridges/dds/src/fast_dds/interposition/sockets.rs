@@ -1,7 +1,8 @@
-//! Passes the UDP datagrams of Fast DDS through the [send queues](crate::send_queue).
+//! Passes the UDP datagrams of Fast DDS through the [send queues](crate::send_queue), and records acknowledgements.
 //!
 //! The RMW API has no setting for a participant's transport, and the user's XML profiles have to keep working. So
-//! sockets.cc replaces `sendto` and `sendmsg` in this process. It also shows this module the datagrams that arrive.
+//! sockets.cc replaces `sendto` and `sendmsg` in this process, and calls [`take_datagram`] instead. It also passes
+//! incoming datagrams to [`record_received`]. A new participant's datagrams are held until its [`Mute`] is dropped.
 
 use super::loopback;
 use super::type_support::announces_for_humble;
@@ -37,7 +38,7 @@ mod ffi {
     }
 }
 
-/// Fast DDS repeats its announcements, so more than this many need not be kept during a [`Mute`].
+/// The most datagrams that are held for a muted participant. Fast DDS repeats its announcements, so more are dropped.
 const MAX_HELD: usize = 1024;
 
 /// On plain DDS, each process has its own sockets. Here many nodes share one, so it needs a larger buffer.
@@ -55,9 +56,13 @@ struct Sockets {
 }
 
 impl Sockets {
+    /// Identifies the outgoing link: by the socket's local address, or for multicast by the socket itself.
     fn via(&mut self, participant: ParticipantId, socket: i32, to: SocketAddr) -> Via {
         let address = self.addresses.entry((participant, socket)).or_insert_with(|| Some(local_address(socket)?.ip()));
-        address.filter(|_| !to.ip().is_multicast()).map_or(Via::Socket(participant, socket), Via::Address)
+        match *address {
+            Some(address) if !to.ip().is_multicast() => Via::Address(address),
+            _ => Via::Socket(participant, socket),
+        }
     }
 }
 
@@ -73,7 +78,7 @@ pub(crate) static ACKNOWLEDGEMENTS: LazyLock<Mutex<Acknowledgements>> = LazyLock
 thread_local! {
     /// Belongs to the message that this thread is writing.
     static TRANSMISSION: RefCell<Option<Transmission>> = const { RefCell::new(None) };
-    /// Fast DDS has a thread for each socket on which it receives.
+    /// Whether this thread has enlarged its socket's buffer. Fast DDS has one thread for each receiving socket.
     static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -96,7 +101,7 @@ fn send_backlogs() {
         let full: Vec<_> = sockets.queues.full_sockets().map(|full| full.socket.clone()).collect();
         drop(sockets);
         let mut waits: Vec<_> = full.iter().map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLOUT)).collect();
-        // An interruption only shortens the millisecond.
+        // Wait up to 1 ms for room in a full socket. A signal only shortens that wait.
         let _ = poll(&mut waits, 1_u8);
     }
 }
@@ -124,7 +129,7 @@ fn prepare_receiving(socket: i32) {
     if !IS_PREPARED.replace(true) && socket >= 0 {
         // SAFETY: Fast DDS is about to receive through this descriptor, so it is open.
         let socket = unsafe { BorrowedFd::borrow_raw(socket) };
-        // The checks report a buffer that stays too small.
+        // On failure, `checks` warns the user that the buffer is too small.
         let _ = enlarge_receive_buffer(&socket);
     }
 }
@@ -132,8 +137,10 @@ fn prepare_receiving(socket: i32) {
 /// `address` is a `sockaddr`.
 fn record_received(address: &[u8], bytes: &[u8]) {
     let (Some(participant), Some(from)) = (sender(bytes), parse_address(address)) else { return };
-    for peer in send_queue::unidentified_peers(bytes).filter(|_| !announces_for_humble()) {
-        SOCKETS.lock().queues.announcement_filter.add_unidentified_peer(peer, now());
+    if !announces_for_humble() {
+        for peer in send_queue::unidentified_peers(bytes) {
+            SOCKETS.lock().queues.announcement_filter.add_unidentified_peer(peer, now());
+        }
     }
     let mut all = ACKNOWLEDGEMENTS.lock();
     all.record_sender(now(), participant, from.ip());
@@ -250,7 +257,7 @@ pub(crate) fn with_queues<R>(access: impl FnOnce(&mut SendQueues<HostSocket>) ->
     access(&mut SOCKETS.lock().queues)
 }
 
-/// Makes this writer pause while there are [`unidentified_peers`].
+/// Registers a writer of `ros_discovery_info`, whose datagrams are dropped while there are [`unidentified_peers`].
 pub(crate) fn add_announcement_writer(writer: Guid) {
     SOCKETS.lock().queues.announcement_filter.writers.insert(writer);
 }

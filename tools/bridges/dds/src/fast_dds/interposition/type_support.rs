@@ -1,7 +1,8 @@
-//! Type supports that have any name and hash, and carry opaque bytes. So the bridge needs no message packages.
+//! Type supports that have any name and hash, and carry opaque bytes. So the bridge needs no message packages. The C++
+//! side calls back here to extract a message's key, and to convert `ros_discovery_info` to the form of ROS 2 Humble.
 //!
-//! The plugin keeps pointers to a type support for as long as the participant exists, so none is ever freed. Only the
-//! types of local endpoints get one.
+//! The plugin (`rmw_fastrtps_cpp`) keeps pointers to a type support for as long as the participant exists, so none is
+//! ever freed. Only the types of local endpoints get one.
 
 use crate::announcement::widen_gids;
 use crate::fast_dds::sys;
@@ -16,10 +17,9 @@ use std::sync::Arc;
 
 pub(crate) use ffi::{has_fast_dds_headers, intercept_announcements, supports_keys};
 
-/// The announcements have GIDs of 24 bytes. This never changes back.
+/// Whether the messages on `ros_discovery_info` use Humble's GIDs of 24 bytes. This never changes back.
 static IS_FOR_HUMBLE: AtomicBool = AtomicBool::new(false);
 
-/// Gives all later announcements the form of ROS 2 Humble.
 pub(crate) fn announce_for_humble() {
     IS_FOR_HUMBLE.store(true, Ordering::Relaxed);
 }
@@ -119,7 +119,7 @@ fn max_key_length() -> usize {
 const PADDING: &str = "its key fields have padding between them, so a Fast DDS publisher may give a key another hash \
                        than this bridge does. A DDS reader then keeps its depth once for each. Put the widest field first";
 
-/// The types of whose padding the bridge has warned.
+/// The types for which [`PADDING`] was logged.
 static PADDED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// The bytes from which Fast DDS computes the hash of a key. `None`: the message is not valid.
