@@ -18,10 +18,10 @@ use shoal_rmw::tools::{Demand, Peeked};
 use shoal_rmw::Result;
 use std::time::Duration;
 
-/// A replaced message of this age is outdated, and not merely part of a burst.
+/// A message of this age that a newer one has replaced is outdated, and not merely part of a burst.
 const STALE_AGE: Duration = Duration::from_millis(500);
 
-/// A long best-effort message counts as replaced, whatever the depth, by one that is this much newer.
+/// A long best-effort message is skipped, whatever the depth, if another one is this much newer.
 const REPLACED_AFTER: Duration = Duration::from_millis(100);
 
 /// At most this many messages of one publisher are read before the other publishers get their turn.
@@ -38,18 +38,18 @@ pub(crate) struct Batch {
     pub(crate) must_arrive: bool,
 }
 
-/// How much the link and the receiver take now.
+/// How much the link and the receiver can accept now.
 #[derive(Clone, Copy)]
 pub(crate) struct Capacity {
     /// Flow control allows another message.
     pub(crate) has_room: bool,
-    /// No message is added to a batch with so many bytes.
+    /// A batch with this many bytes is full.
     pub(crate) batch_bytes: usize,
     /// The receiver's quota for one message. `None`: the receiver has not reported it.
     pub(crate) message_bytes: Option<u64>,
 }
 
-/// The messages that have waited for the answer to the first offer.
+/// The messages up to `last` were published while the first offer was unanswered, which took `wait`.
 struct Start {
     last: u64,
     wait: Duration,
@@ -66,13 +66,13 @@ pub(crate) struct Batcher {
     pub(crate) longest: usize,
     /// The publisher's last message, and when the sender first saw it.
     head: (u64, Time),
-    /// `None` again when the messages that have waited for the first answer are sent.
+    /// `None` once those messages have been sent.
     start: Option<Start>,
     pub(crate) dropped_at_start: u64,
     pub(crate) upstream: Upstream,
     pub(crate) filter: FilterQueues,
     pub(crate) work: Option<Work>,
-    /// The messages whose bytes the receiver has from an earlier round.
+    /// The sequence numbers of the messages whose bytes the receiver has kept from an earlier round.
     held: Vec<u64>,
     pub(crate) too_long: Vec<TooLong>,
     pub(crate) has_sent_stale: bool,
@@ -123,9 +123,10 @@ impl Batcher {
         self.work.as_ref().is_some_and(|work| work.consumers > 0)
     }
 
+    /// The sequence number up to which messages need not cross, because newer ones have replaced them.
     pub(crate) fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
         let by_depth = newest.map_or(0, |newest| stream.head().saturating_sub(newest));
-        // After an error the unread messages stay, and `prepare` reports it.
+        // After an error the messages stay unread, and `prepare` reports the error.
         let _ = self.filter.read(stream, join_points, newest.filter(|_| self.work.is_none()));
         if !self.filter.is_used() {
             return by_depth;
@@ -139,7 +140,7 @@ impl Batcher {
         limits.is_best_effort && limits.newest.is_some() && !self.filter.is_used() && self.history == 0
     }
 
-    /// Adapts the limits of a step to the feed, and passes the new messages through the filters.
+    /// Adapts `step.limits` to the feed, and passes the new messages through the filters.
     pub(crate) fn prepare(&mut self, step: &mut Step<'_, impl Stream>) -> Result<()> {
         if self.work.is_some() {
             // Every item of a work queue has to cross.
@@ -147,6 +148,7 @@ impl Batcher {
         }
         self.start.take_if(|start| start.last <= self.cursor.sequence);
         if let (Some(start), Some(burst)) = (&self.start, &mut step.limits.burst) {
+            // A message must not be dropped merely because it had to wait for the first answer.
             *burst += start.wait;
         }
         self.filter.read(step.stream, step.join_points, step.limits.newest)?;
@@ -154,7 +156,7 @@ impl Batcher {
         Ok(())
     }
 
-    /// A backlog of long messages would keep a best-effort subscription behind. So only the last burst crosses.
+    /// Limits a lossy feed of long messages to its last burst. A backlog would keep its subscriptions lagging behind.
     fn prefer_fresh(&mut self, step: &mut Step<'_, impl Stream>) {
         if self.head.0 != step.stream.head() {
             self.head = (step.stream.head(), step.now);
@@ -202,6 +204,7 @@ impl Batcher {
                 }
                 None => self.cursor.message(stream, &step.limits, &mut batch.payload)?,
             };
+            // The cursor may have skipped messages of the history, which the receiver has to count as lost.
             let last_skipped = message.map_or(self.cursor.sequence, |message| message.sequence - 1);
             self.upstream.check_history(stream, previous, last_skipped.min(self.cursor.bound));
             let Some(message) = message else { continue };

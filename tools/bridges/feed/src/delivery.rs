@@ -1,4 +1,6 @@
-//! Publishes the entries of a feed in the domain, and finds out how far the subscriptions have taken them.
+//! Publishes the entries of a feed through a proxy, counts each lost message once, and builds the receipts.
+//!
+//! The proxy has its own sequence numbers, so a subscription's progress is translated back to the remote publisher's.
 
 use crate::frame::{Entry, Id, Item, Position, Receipt, UpstreamLosses};
 use crate::interface::{LocalSubscription, Sink, Watermark};
@@ -33,7 +35,7 @@ pub(crate) struct Arrival<'a, P> {
     pub(crate) age: Duration,
     /// How many messages directly before this entry were lost.
     pub(crate) dropped: u64,
-    /// A message that finds no room has to come again, because it is reliable or latched.
+    /// The message is reliable or latched, so it has to be resent if shared memory has no room for it.
     pub(crate) must_arrive: bool,
     /// Some subscription must get every message of this publisher.
     pub(crate) is_lossless: bool,
@@ -47,10 +49,11 @@ pub(crate) struct Delivery {
     pub(crate) stream_info: StreamInfo,
     /// The position of the last entry. `None`: no entry has arrived yet.
     pub(crate) position: Option<Position>,
+    /// How far earlier proxies of the stream have come. Only newer subscriptions count losses up to there.
     pub(crate) earlier: Watermark,
-    /// The last message that was dropped before an entry, and is counted. The entry itself may have found no room.
+    /// The last dropped message that was counted. This keeps a retried entry from counting its losses again.
     last_dropped: u64,
-    /// The counts of [losses that no entry reports](crate::upstream) up to which the subscriptions know of them.
+    /// The running counts of [losses that no entry reports](crate::upstream), as far as they have been passed on.
     lost_upstream: u64,
     lost_history: u64,
     missing_at_start: u64,
@@ -130,16 +133,17 @@ impl Delivery {
     ) -> Traffic {
         let counted_at = lost.history.counted_ago.map(|ago| now - ago);
         let end_of_earlier_feed = Some(self.earlier.at).filter(|_| self.earlier != Watermark::default());
-        let missing = take_new(&mut self.missing_at_start, &lost.history.missing_at_start);
+        let missing = advance_count(&mut self.missing_at_start, &lost.history.missing_at_start);
         sink.count_lost_history(missing, counted_at.max(end_of_earlier_feed));
-        let of_history = take_new(&mut self.lost_history, &lost.history.lost);
-        // A proxy has only one `counted_at` for all its lost history, so it counts for everybody where that is correct.
+        let of_history = advance_count(&mut self.lost_history, &lost.history.lost);
+        // A proxy has only one `counted_at` for all its lost history. So count an ordinary loss where that has the same
+        // effect: every subscription wants history, and none has counted this loss yet.
         if counted_at.is_none() && readers.iter().all(|reader| history(&reader.qos) > 0) {
             sink.count_lost(of_history);
         } else {
             sink.count_lost_history(of_history, counted_at);
         }
-        let live = take_new(&mut self.lost_upstream, &lost.live);
+        let live = advance_count(&mut self.lost_upstream, &lost.live);
         sink.count_lost(live);
         Traffic::dropped(live.saturating_add(of_history))
     }
@@ -155,7 +159,7 @@ impl Delivery {
         self.position.map(|position| position.sequence).max(Some(self.last_dropped).filter(|last| *last > 0))
     }
 
-    /// How many of `count` messages, of which none is later than `last`, may come after the message `known`.
+    /// Of `count` messages that are numbered up to `last`, how many can at most be later than the message `known`.
     fn after(&self, known: u64, count: u64, last: u64) -> u64 {
         if self.stream_info.lease.is_some() {
             // The items of a work queue come in any order.
@@ -164,7 +168,7 @@ impl Delivery {
         count.min(last.saturating_sub(known))
     }
 
-    /// Counts lost messages, of which none is later than `last`. Returns how many of them no earlier proxy has
+    /// Counts `count` lost messages that are numbered up to `last`. Returns how many of them no earlier proxy has
     /// published or counted.
     fn count_lost(&self, sink: &mut impl Sink, count: u64, last: u64, is_history: bool) -> u64 {
         let Watermark { sequence, at } = self.earlier;
@@ -219,8 +223,8 @@ impl Delivery {
     }
 }
 
-/// By how much a running count exceeds the `known` one, which it then replaces.
-fn take_new(known: &mut u64, counts: &Range<u64>) -> u64 {
+/// Advances `known` to the end of `counts`, and returns how many of those counts are new.
+fn advance_count(known: &mut u64, counts: &Range<u64>) -> u64 {
     let new = counts.end.saturating_sub(counts.start.max(*known));
     *known = counts.end.max(*known);
     new

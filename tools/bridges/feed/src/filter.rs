@@ -12,7 +12,7 @@ use shoal_rmw::tools::Peeked;
 use shoal_rmw::{Key, Result, KEEP_ALL_DEPTH};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
-/// At least this many messages that have not arrived are tracked. A publisher's ring has no more.
+/// At least this many unconfirmed messages are tracked, which is as many as a publisher's ring can hold.
 const MIN_TRACKED_MESSAGES: u64 = KEEP_ALL_DEPTH as u64;
 
 /// Returns the key of a serialized message.
@@ -32,7 +32,7 @@ pub(crate) struct FilterQueues {
     pub(crate) key_of: Option<KeyOf>,
     /// The newest messages cross even if the filters reject them, because a late joiner may have another filter.
     is_latched: bool,
-    /// The history has no limit, so every message crosses. A journal has more of them than the queues could hold.
+    /// The history is unlimited, so every message crosses. A journal has more messages than the queues could hold.
     passes_all: bool,
     /// The last message that was filtered.
     last: u64,
@@ -61,11 +61,11 @@ impl FilterQueues {
         self.queued.clear();
     }
 
-    /// Reads the new messages. Each queue keeps the `newest` ones.
+    /// Filters the new messages into the queues, each of which keeps its last `newest` messages.
     pub(crate) fn read(&mut self, stream: &impl Stream, readers: &JoinPoints<Id>, newest: Option<u64>) -> Result<()> {
         self.passes_all = self.is_latched && newest.is_none();
         let lacks_keys = stream.is_keyed() && self.key_of.is_none();
-        let depth = newest.filter(|_| !lacks_keys).unwrap_or(u64::MAX);
+        let depth = if lacks_keys { u64::MAX } else { newest.unwrap_or(u64::MAX) };
         let (head, mut message) = (stream.head(), Vec::new());
         while self.is_used() && self.last < head {
             message.clear();
@@ -83,6 +83,7 @@ impl FilterQueues {
 
     /// Puts the message that was just read into the queues that accept it.
     fn enqueue(&mut self, message: &[u8], readers: &JoinPoints<Id>, depth: u64) {
+        // The queue that the message enters for this reader, if any: the reader's own, or the shared one (`None`).
         let verdict = |reader: &Id| match self.filters.get(reader) {
             Some(filter) => filter.accepts(message).then_some(Some(*reader)),
             None => Some(None),
@@ -125,7 +126,7 @@ impl FilterQueues {
         });
     }
 
-    /// How far the messages after message `sequence` need not cross.
+    /// The last message that can be skipped after `sequence`, before the next queued one.
     pub(crate) fn unwanted_after(&self, sequence: u64) -> u64 {
         self.queued.range(sequence + 1..).next().map_or(self.last, |(wanted, _)| wanted - 1)
     }
@@ -139,11 +140,12 @@ impl FilterQueues {
         out: &mut Vec<u8>,
     ) -> Result<Option<Peeked>> {
         let (start, length) = (cursor.sequence.max(cursor.bound), out.len());
-        // The cursor goes through a history by itself, to count what the publisher has dropped of it.
+        // Skip ahead only after the history. Within it, the cursor has to count what the publisher has dropped.
         if cursor.sequence >= cursor.bound {
             cursor.drop_to(self.unwanted_after(cursor.sequence).min(cursor.end_of_day(stream)));
         }
         let mut found = cursor.message(stream, &Limits { newest: None, ..*limits }, out);
+        // Discard the message if it is in no queue: it was rejected or replaced.
         if let Ok(Some(replaced)) = found.as_mut().map(|it| it.take_if(|it| !self.queued.contains_key(&it.sequence))) {
             cursor.put_back();
             cursor.drop_to(replaced.sequence);

@@ -5,9 +5,8 @@
 //!
 //! 1. The sender offers the feed. That begins a *round*: one attempt to run the feed.
 //! 2. The receiver accepts, and reports its last entry. The sender continues after that entry.
-//! 3. The receiver takes only the entry that is next, and answers with receipts. For any other entry it asks for a new
-//!    round.
-//! 4. Offers and asks are repeated until they are answered. A sender that misses a receipt adds an empty entry.
+//! 3. The receiver takes only the next entry, and answers with receipts. On any other entry, it asks for a new round.
+//! 4. Offers and Asks are repeated until they are answered. If a receipt is overdue, the sender adds an empty entry.
 //!
 //! So any frame may be lost, and either bridge may be killed: the other one knows where the stream was.
 //!
@@ -26,7 +25,7 @@ use std::time::Duration;
 /// format of `rmw_zenoh_cpp`.
 pub const VERSION: &str = "shoal1";
 
-/// An [`Accept`] names at most so many readers.
+/// An [`Accept`] names at most this many readers.
 pub const MAX_READERS: usize = 16;
 
 /// Identifies an endpoint on the network.
@@ -115,8 +114,8 @@ pub struct Timing {
     pub lost_upstream: UpstreamLosses,
 }
 
-/// Running counts of lost messages. Each range goes from the count that the receiver has confirmed or need not know to
-/// the count now.
+/// Running counts of lost messages. Each range starts at the count that the receiver has confirmed (or that does not
+/// concern it), and ends at the current count.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UpstreamLosses {
     /// All subscriptions count these.
@@ -130,9 +129,9 @@ pub struct UpstreamLosses {
 pub struct HistoryLosses {
     /// A forwarding bridge has lost these while the feed ran.
     pub lost: Range<u64>,
-    /// These were missing when the feed began. The subscriptions of an earlier feed have got or counted them.
+    /// These were missing when the feed began. The subscriptions of an earlier feed have received or counted them.
     pub missing_at_start: Range<u64>,
-    /// The subscriptions that existed so long ago know of these losses already.
+    /// Subscriptions that already existed this long ago have counted these losses.
     pub counted_ago: Option<Duration>,
 }
 
@@ -212,18 +211,18 @@ pub struct Accept {
     pub held: Vec<u64>,
 }
 
-/// A place in a feed.
+/// A position in a feed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     /// The number of the last entry. Entries are numbered from 1.
     pub number: u64,
-    /// The publisher's last message that has crossed or was left out.
+    /// The sequence number of the publisher's last message that was sent or skipped.
     pub sequence: u64,
     /// How many days the publisher has ended.
     pub days: u64,
 }
 
-/// One step of a feed.
+/// One numbered element of a feed.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Entry {
     /// The position of the feed after this entry.

@@ -45,7 +45,7 @@ pub trait Sink {
     fn length(payload: &Self::Payload) -> usize;
     /// Replaces the proxy with a new publisher that has sent nothing, which drops its latched messages.
     fn renew(&mut self);
-    /// Records that a volatile subscription has joined others, for which older messages may still come.
+    /// Records that a volatile subscription has joined. Older messages may still arrive for the other subscriptions.
     fn on_new_subscription(&mut self) {}
     /// Prepares for the first message. With a `lease` (how long a consumer's claim of a message lasts), the proxy
     /// becomes a work queue. Returns false if that fails.
@@ -84,7 +84,7 @@ pub trait Sink {
     fn is_acknowledged(&self, item: u64) -> bool;
 }
 
-/// What the sender works with in one step.
+/// The arguments that each call of the sender needs.
 pub struct Step<'a, S> {
     /// The current time.
     pub now: Time,
@@ -92,7 +92,7 @@ pub struct Step<'a, S> {
     pub stream: &'a S,
     /// The subscriptions of the site that match the publisher.
     pub join_points: &'a mut JoinPoints<Id>,
-    /// What is known of the way to the site.
+    /// The measured clock and round trip of the site.
     pub path: &'a mut Path,
     /// Which messages have to cross.
     pub limits: Limits,

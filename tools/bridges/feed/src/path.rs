@@ -1,10 +1,10 @@
 //! What a sending bridge has measured for one remote computer: the remote clock, and the round-trip latency of the idle
 //! link.
 //!
-//! Each frame of the receiving bridge has the time at which it was sent. When the frame arrives, the receiver's clock
-//! shows at least that time. The estimate of the remote clock is the best of these lower bounds, plus half a round
-//! trip. Messages are stamped with the estimate. So an error can make a message seem older than it is, but younger only
-//! by that half round trip. No wall clock is involved.
+//! Each frame of the receiving bridge carries the time at which it was sent, which is a lower bound for the receiver's
+//! clock when the frame arrives. The remote clock is estimated as the best of these bounds, plus half a round trip.
+//! Messages are stamped with the estimate. So an error can make a message seem older than it is, but younger only by
+//! that half round trip. No wall clock is involved.
 
 use shoal_bridge_core::time::{least, Time};
 use std::time::Duration;
@@ -34,14 +34,14 @@ pub struct LinkState {
     pub has_datagrams: bool,
 }
 
-/// The measurements of the way to one remote computer.
+/// The measurements of the network path to one remote computer.
 #[derive(Default)]
 pub struct Path {
     /// A local time, and a lower bound for the remote clock at that time.
     bound: Option<(Time, Time)>,
     /// When the receiver last reported its clock.
     reported_at: Time,
-    /// The least round trip of this period and of the one before, and when this period began.
+    /// The minimum round trips of the current and the previous period, and when the current one began.
     round_trips: [Option<Duration>; 2],
     period: Time,
     /// The first link on the way.
@@ -57,6 +57,7 @@ impl Path {
     /// the local time at which that frame was sent.
     pub(crate) fn record_clock(&mut self, now: Time, remote: Time, asked: Option<Time>) {
         let at_most = asked.map_or(Time(u64::MAX), |asked| remote + (now - asked));
+        // Replace the bound with a better one, or if this answer proves it wrong.
         if self.at_least(now).is_none_or(|known| known < remote || known > at_most) {
             self.bound = Some((now, remote));
         }

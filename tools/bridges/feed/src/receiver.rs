@@ -1,4 +1,7 @@
 //! The receiving end of a feed. [`crate::frame`] describes the protocol.
+//!
+//! The receiver publishes entries in order, and confirms them with receipts. After a gap, a late frame, or a message
+//! for which shared memory has no room, it sends Asks until the sender offers a new round.
 
 use crate::delivery::{Arrival, Delivery, StreamInfo};
 use crate::frame::{Accept, Entry, Extension, Feedback, FrameBody, Id, Item, Offer, Receipt, Timing, MAX_READERS};
@@ -18,25 +21,24 @@ use std::time::Duration;
 const RECEIPT_DELAY: Duration = Duration::from_millis(20);
 const LOSSLESS_RECEIPT_DELAY: Duration = Duration::from_micros(250);
 
-/// After this many unconfirmed bytes the receipt is sent at once, because the sender may have reached its limit of
-/// bytes in flight.
+/// After this many unconfirmed bytes the receipt is sent at once, because the sender's window may be full.
 const MAX_UNCONFIRMED_BYTES: u64 = 8 << 10;
 
 /// Subscriptions do not wake the bridge, so the bridge polls a slow subscription. The interval grows up to this limit.
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The interval at which the receiver repeats its request for an offer, and the interval while entries keep arriving.
+/// The interval at which an Ask is repeated, and the shorter one while unusable entries keep arriving.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);
 const FAST_ASK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A message that has found no room is asked for again after this time, which doubles up to the maximum.
+/// After finding no room for a message, the receiver requests it again after this time, doubling up to the maximum.
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Entries of so many earlier rounds are ignored. They have waited in TCP while datagrams have overtaken them.
+/// Entries from up to this many rounds ago are ignored: they were stuck in TCP while datagrams overtook them.
 const OVERTAKEN_ROUNDS: u32 = 1000;
 
-/// No more messages are held while there are so many, or while they have so many bytes.
+/// The limits of [`Held`].
 const MAX_HELD_MESSAGES: usize = 32;
 const MAX_HELD_BYTES: usize = 32 << 20;
 
@@ -71,7 +73,7 @@ pub struct FeedReceiver<S: Sink> {
     delivery: Delivery,
     held: Held<S>,
     retry: Duration,
-    /// When the receiver has last asked for an offer, if it has accepted none since.
+    /// When the last Ask was sent, if no offer has been accepted since.
     asked: Option<Time>,
     /// Estimates the age of messages if the sender does not know this computer's clock.
     transit: Transit,
@@ -81,8 +83,8 @@ pub struct FeedReceiver<S: Sink> {
     /// Answers go as datagrams if the sender's last frame came that way.
     pub answer_lane: Lane,
     confirmed: Option<Receipt>,
-    unconfirmed: u64,
-    pause: Duration,
+    unconfirmed_bytes: u64,
+    poll_interval: Duration,
 }
 
 fn demands(readers: &[LocalSubscription]) -> impl Iterator<Item = (Id, &Demand)> {
@@ -109,8 +111,8 @@ impl<S: Sink> FeedReceiver<S> {
             was_late: false,
             answer_lane: Lane::Urgent,
             confirmed: None,
-            unconfirmed: 0,
-            pause: RECEIPT_DELAY,
+            unconfirmed_bytes: 0,
+            poll_interval: RECEIPT_DELAY,
         }
     }
 
@@ -127,8 +129,8 @@ impl<S: Sink> FeedReceiver<S> {
         }
         let readers = matching.cloned().collect();
         let before = std::mem::replace(&mut self.readers, readers);
-        let goes_on = self.readers.iter().any(|reader| before.iter().any(|known| known.id == reader.id));
-        if !goes_on {
+        let has_earlier_reader = self.readers.iter().any(|reader| before.iter().any(|known| known.id == reader.id));
+        if !has_earlier_reader {
             // None of the earlier subscriptions is left. Drop the proxy's latched messages, which become outdated:
             // the bridge gets no newer ones while the topic has no local subscription.
             self.renew(StreamInfo::default());
@@ -137,18 +139,20 @@ impl<S: Sink> FeedReceiver<S> {
         let is_newcomer =
             |reader: &LocalSubscription| history(&reader.qos) == 0 && before.iter().all(|known| known.id != reader.id);
         // The items of a work queue are for new consumers, too.
-        let has_newcomer = goes_on && self.delivery.stream_info.lease.is_none() && self.readers.iter().any(is_newcomer);
-        if let Some(sink) = self.sink.as_mut().filter(|_| has_newcomer) {
-            sink.on_new_subscription();
+        let has_newcomer =
+            has_earlier_reader && self.delivery.stream_info.lease.is_none() && self.readers.iter().any(is_newcomer);
+        match &mut self.sink {
+            Some(sink) if has_newcomer => sink.on_new_subscription(),
+            _ => {}
         }
-        if !goes_on || demands(&before).ne(demands(&self.readers)) {
+        if !has_earlier_reader || demands(&before).ne(demands(&self.readers)) {
             self.ask();
         }
         true
     }
 
-    /// Sets the watermark of the offered stream, for a receiver that has accepted the offer and has no entry yet. The
-    /// receiver then counts no loss that they have counted, and none of a message that they have published.
+    /// Sets the watermark that earlier proxies of the offered stream have left, so that no loss is counted twice. Call
+    /// this after accepting an offer, while no entry has arrived yet.
     pub fn resume(&mut self, earlier: Watermark) {
         self.delivery.earlier = earlier;
     }
@@ -173,7 +177,8 @@ impl<S: Sink> FeedReceiver<S> {
     fn ask(&mut self) {
         if self.readers.is_empty() {
             self.state = State::Idle;
-        } else if std::mem::replace(&mut self.state, State::Asking) != State::Asking {
+        } else if self.state != State::Asking {
+            self.state = State::Asking;
             self.due = Some(Time::default());
         }
     }
@@ -182,7 +187,7 @@ impl<S: Sink> FeedReceiver<S> {
     pub fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
         let is_repeated = self.round == round;
         if round.wrapping_sub(self.round).min(self.round.wrapping_sub(round)) > OVERTAKEN_ROUNDS {
-            // A new sender begins with a random round, and with counts of its own.
+            // A new sender begins with a random round, and has its own loss counts.
             self.delivery.forget_upstream_counts();
         }
         self.round = round;
@@ -190,10 +195,11 @@ impl<S: Sink> FeedReceiver<S> {
             return None;
         }
         if is_repeated && self.state != State::Open {
-            // The sender may have got an earlier answer, which is outdated, so ask for a new round.
+            // The sender may have received an earlier answer that is now outdated, so ask for a new round.
             return Some(self.transmit(now, FrameBody::Ask));
         }
-        let lease = offer.lease.filter(|_| demands(&self.readers).any(|(_, demand)| *demand == Demand::Work));
+        let has_consumer = demands(&self.readers).any(|(_, demand)| *demand == Demand::Work);
+        let lease = if has_consumer { offer.lease } else { None };
         let stream_info = StreamInfo { origin: offer.origin, lease };
         if stream_info != self.delivery.stream_info {
             self.renew(stream_info);
@@ -266,13 +272,13 @@ impl<S: Sink> FeedReceiver<S> {
         let must_arrive = is_reliable || history(&self.qos) > 0;
         // Only with an age limit does the sender keep its estimate of this computer's clock accurate.
         let has_age_limit = max_age.is_some() || self.readers.iter().any(|reader| span(reader.qos.lifespan).is_some());
-        let on_the_way = timing.filter(|_| has_age_limit).map_or(Duration::ZERO, |timing| now - timing.sent);
+        let transit_time = timing.filter(|_| has_age_limit).map_or(Duration::ZERO, |timing| now - timing.sent);
         for entry in entries {
             let Some(dropped) = self.missing_before(entry, may_skip) else { break };
             let mut at = None;
             let mut age = None;
             if let Item::Message { length, source_timestamp, is_history } = entry.item {
-                age = ages.next().map(|age| on_the_way.saturating_add(*age));
+                age = ages.next().map(|age| transit_time.saturating_add(*age));
                 let is_old = max_age.is_some_and(|max_age| match age {
                     Some(age) => age > max_age,
                     None => !is_history && self.transit.is_too_late(now, source_timestamp, max_age),
@@ -281,8 +287,8 @@ impl<S: Sink> FeedReceiver<S> {
                 end = start.saturating_add(length);
                 at = (!is_old).then_some(start..end);
             }
-            let is_left_out = at.as_ref().is_some_and(|at| at.end > S::length(payload));
-            let held = if is_left_out { self.held.get(entry.position.sequence) } else { None };
+            let lacks_bytes = at.as_ref().is_some_and(|at| at.end > S::length(payload));
+            let held = if lacks_bytes { self.held.get(entry.position.sequence) } else { None };
             let (payload, at) = held.as_ref().map_or((payload, at), |(payload, at)| (payload, Some(at.clone())));
             let age = age.unwrap_or_default();
             let arrival =
@@ -290,7 +296,7 @@ impl<S: Sink> FeedReceiver<S> {
             let Some(more) = self.deliver(now, arrival) else { return traffic };
             traffic += more;
         }
-        self.unconfirmed = self.unconfirmed.saturating_add(traffic.bytes);
+        self.unconfirmed_bytes = self.unconfirmed_bytes.saturating_add(traffic.bytes);
         self.confirm_soon(now);
         traffic
     }
@@ -298,9 +304,9 @@ impl<S: Sink> FeedReceiver<S> {
     /// How many messages before an entry will never come. `None`: the entry is out of order, and must not be published.
     fn missing_before(&mut self, entry: &Entry, may_skip: bool) -> Option<u64> {
         let (last, next) = (self.delivery.position, entry.position);
-        // Only the items of a work queue come in any order. In any other stream, a step back shows that this entry or
-        // the last one has wrong numbers. The last one may then have taken the place of a message, and the sender can
-        // notice that only while this receiver still reports the wrong position.
+        // Except in a work queue, a sequence number that goes back means that this entry or the last one is corrupt.
+        // The last one may then have displaced a real message. So keep the wrong position: the sender can detect the
+        // problem only while this receiver reports it.
         let goes_back =
             self.delivery.stream_info.lease.is_none() && last.is_some_and(|last| next.sequence < last.sequence);
         if next.number == last.map_or(0, |last| last.number).wrapping_add(1) && !goes_back {
@@ -336,9 +342,10 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     fn confirm_soon(&mut self, now: Time) {
-        self.pause = if is_lossless(&self.qos) { LOSSLESS_RECEIPT_DELAY } else { RECEIPT_DELAY };
-        let pause = if self.unconfirmed >= MAX_UNCONFIRMED_BYTES { LOSSLESS_RECEIPT_DELAY } else { self.pause };
-        self.due = least([self.due, Some(now + pause)]);
+        self.poll_interval = if is_lossless(&self.qos) { LOSSLESS_RECEIPT_DELAY } else { RECEIPT_DELAY };
+        let delay =
+            if self.unconfirmed_bytes >= MAX_UNCONFIRMED_BYTES { LOSSLESS_RECEIPT_DELAY } else { self.poll_interval };
+        self.due = least([self.due, Some(now + delay)]);
     }
 
     /// The sender reports that the publisher was alive at this time.
@@ -409,11 +416,12 @@ impl<S: Sink> FeedReceiver<S> {
         let receipt = self.receipt().filter(|_| self.state == State::Open)?;
         let is_new = self.confirmed.as_ref() != Some(&receipt);
         if !receipt.behind.is_empty() || !receipt.open.is_empty() {
-            self.pause = if is_new { self.pause } else { MAX_POLL_INTERVAL.min(self.pause * 5 / 4) };
-            self.due = Some(now + self.pause);
+            self.poll_interval =
+                if is_new { self.poll_interval } else { MAX_POLL_INTERVAL.min(self.poll_interval * 5 / 4) };
+            self.due = Some(now + self.poll_interval);
         }
         self.confirmed = Some(receipt.clone());
-        self.unconfirmed = 0;
+        self.unconfirmed_bytes = 0;
         is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt)))
     }
 }

@@ -20,12 +20,11 @@ use shoal_rmw::{Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// How long the sender waits for an answer before it asks again. That doubles each time, up to [`MAX_RETRY`].
+/// How long the sender waits for an answer before it retries. The time doubles each time, up to [`MAX_RETRY`].
 const MIN_RETRY: Duration = Duration::from_millis(250);
 const MAX_RETRY: Duration = Duration::from_secs(4);
 
-/// During the UDP fallback, no message is added to a frame with so many bytes. A frame is lost with any of its
-/// datagrams.
+/// During the UDP fallback, a frame with this many bytes is full. Losing any of its datagrams loses the whole frame.
 const FALLBACK_BATCH_BYTES: usize = 400;
 
 /// A feed with a longer message does not fall back to UDP, because its datagrams would overflow the buffers of the
@@ -46,7 +45,7 @@ pub enum UdpFallback {
 /// An entry and its age take about this many bytes of a frame.
 const ENTRY_BYTES: usize = 32;
 
-/// If the answer to the first offer takes longer, the link is not just long, but down.
+/// If the answer to the first offer takes longer than this, the link counts as down and not merely slow.
 const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends the stream of one publisher to one site.
@@ -59,7 +58,7 @@ pub struct FeedSender {
     is_open: bool,
     /// When the first offer of this round was sent.
     offered: Option<Time>,
-    /// The receiver's last answer to an offer had an impossible position. See `is_possible`.
+    /// The receiver's last answer to an offer had an impossible position. See `check_position`.
     had_impossible_position: bool,
     window: Window,
     uses_fallback: bool,
@@ -127,8 +126,8 @@ impl FeedSender {
         std::mem::take(&mut self.batcher.dropped_at_start)
     }
 
-    /// Makes the subscriptions count so many messages of other publishers as lost. Returns false if it is too late for
-    /// that, because the feed has sent its last entry.
+    /// Has the subscriptions count `count` messages of other publishers as lost. Returns false if it is too late,
+    /// because the feed has sent its last entry.
     pub fn add_losses(&mut self, count: u64) -> bool {
         if self.batcher.cursor.is_over() {
             return false;
@@ -138,14 +137,13 @@ impl FeedSender {
         true
     }
 
-    /// Whether the receiver has started over since the last call, while a subscription of a lossless stream had not
-    /// taken all that had arrived. The sender cannot learn when it does.
+    /// Whether, since the last call, the receiver has started over while a lossless subscription had not taken
+    /// everything that had arrived. The sender can then no longer learn when those messages are taken.
     pub fn take_lost_receiver(&mut self) -> bool {
         std::mem::take(&mut self.has_lost_receiver)
     }
 
-    /// Whether an old message was sent since the last call that the subscription with the least depth would not get on
-    /// its own.
+    /// Whether, since the last call, an old message was sent only because another subscription has a deeper queue.
     pub fn take_sent_stale(&mut self) -> bool {
         std::mem::take(&mut self.batcher.has_sent_stale)
     }
@@ -170,14 +168,14 @@ impl FeedSender {
         self.batcher.filter.key_of = Some(key_of);
     }
 
-    /// The last message up to which none has to cross any more, if only the `newest` ones do. Call this after each new
-    /// message, also while the site is not reachable.
+    /// The sequence number up to which messages need not cross, because only the `newest` ones do. Call this after each
+    /// new message, even while the site is not reachable.
     pub fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
         self.batcher.replaced(stream, join_points, newest)
     }
 
-    /// For how long the first offer has been unanswered, unless that is over a second. The messages of that time count
-    /// as one burst, so the publisher has to keep them.
+    /// How long the first offer has been unanswered. `None` after the answer, or after `START_TIMEOUT`. The messages of
+    /// that time count as one burst, so the publisher has to keep them.
     pub fn starting_for(&self, now: Time) -> Option<Duration> {
         let wait = now - self.offered?;
         (self.arrived.is_none() && wait < START_TIMEOUT).then_some(wait)
@@ -192,8 +190,8 @@ impl FeedSender {
         }
     }
 
-    /// Records that the site answers again after a silence, over TCP or only over UDP. A feed that can use that way
-    /// retries at once.
+    /// Records that the site answers again, over TCP or only over UDP. A feed that can use that protocol retries at
+    /// once.
     pub fn on_reachable(&mut self, fallback: UdpFallback) {
         let used_fallback = self.uses_fallback;
         self.uses_fallback = match fallback {
@@ -278,7 +276,7 @@ impl FeedSender {
         let mut traffic = Traffic::default();
         if let Some(receipt) = receipt {
             let position = receipt.position;
-            if !self.is_possible(position, step.stream) {
+            if !self.check_position(position, step.stream) {
                 return traffic;
             }
             // This receipt confirms frames of an earlier round, so it may be very late. Pass a dummy `Path`, so that
@@ -322,7 +320,7 @@ impl FeedSender {
     /// Whether the receiver's position is plausible. Another bridge of this domain may have sent messages that this
     /// bridge has not read yet, so the receiver is asked a second time. If it repeats the position, the feed gets a new
     /// origin (the ID of its stream), which makes the receiver start over.
-    fn is_possible(&mut self, position: Position, stream: &impl Stream) -> bool {
+    fn check_position(&mut self, position: Position, stream: &impl Stream) -> bool {
         let has_day = position.days <= self.batcher.cursor.days || stream.end_of_day(position.days).is_some();
         if position.sequence <= stream.head() && has_day && position.number < u64::MAX / 2 {
             return true;
@@ -354,7 +352,7 @@ impl FeedSender {
         budget: &mut Budget,
         out: &mut Vec<Transmit>,
     ) -> Result<Option<Time>> {
-        self.check_for_a_queue(step.stream)?;
+        self.detect_work_queue(step.stream)?;
         if self.is_open && self.window.is_overdue(step.now, MAX_RETRY) {
             // No receipt has come for long, so offer again. A bridge on the way that enforces access rules drops the
             // entries of a feed whose offer it has not seen.
@@ -388,16 +386,16 @@ impl FeedSender {
         let clock_due = step.path.stale_at().filter(|_| expires && self.feedback.is_some() && self.window.is_empty());
         let has_losses = self.batcher.upstream.has_unsent(step.stream);
         let needs_receipt =
-            has_losses || is_retry_due && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
+            has_losses || (is_retry_due && self.awaits_a_receipt()) || clock_due.is_some_and(|due| due <= step.now);
         if batch.entries.is_empty() && needs_receipt {
             self.batcher.add(&mut batch, self.batcher.cursor.sequence, Item::Nothing);
         }
         if !batch.entries.is_empty() {
             out.push(self.transmit(batch, &step));
         }
-        let send_heartbeat = self.send_heartbeat(&step, out);
+        let next_heartbeat = self.send_heartbeat(&step, out);
         self.retry_at = self.awaits_a_receipt().then(|| self.retry_at.unwrap_or(step.now + self.retry_interval));
-        Ok(least([filled?, self.retry_at, send_heartbeat, clock_due.filter(|_| self.window.is_empty())]))
+        Ok(least([filled?, self.retry_at, next_heartbeat, clock_due.filter(|_| self.window.is_empty())]))
     }
 
     fn send_heartbeat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
@@ -408,9 +406,10 @@ impl FeedSender {
         Some(heartbeat.due())
     }
 
-    fn check_for_a_queue(&mut self, stream: &impl Stream) -> Result<()> {
+    fn detect_work_queue(&mut self, stream: &impl Stream) -> Result<()> {
         let is_due = self.is_unused && self.batcher.work.is_none() && (!self.is_open || stream.head() > 0);
-        if let Some(queue) = is_due.then(|| stream.queue()).transpose()?.flatten() {
+        let queue = if is_due { stream.queue()? } else { None };
+        if let Some(queue) = queue {
             self.offer.lease = Some(queue.lease());
             self.batcher.work = Some(Work::new(queue));
             self.offer_again();
@@ -428,7 +427,7 @@ impl FeedSender {
     fn awaits_a_receipt(&self) -> bool {
         let has_skipped = self.arrived.is_none_or(|arrived| arrived.sequence != self.batcher.cursor.sequence);
         let is_open = !self.window.is_empty() || !self.behind.is_empty() || self.batcher.work.iter().any(Work::is_open);
-        self.batcher.number == 0 || has_skipped && !self.shares_work() || is_open
+        self.batcher.number == 0 || (has_skipped && !self.shares_work()) || is_open
     }
 
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {

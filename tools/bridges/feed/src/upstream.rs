@@ -10,7 +10,7 @@ use crate::frame::{HistoryLosses, UpstreamLosses};
 use shoal_bridge_core::local::stream::Stream;
 use std::ops::Range;
 
-/// How much of a count the receiver knows.
+/// A count of lost messages, and how much of it the receiver has confirmed.
 #[derive(Default)]
 struct RunningCount {
     confirmed: u64,
@@ -49,9 +49,9 @@ pub(crate) struct Upstream {
     missing: RunningCount,
     /// The lost messages of other publishers that this feed reports.
     pub(crate) of_ended_publishers: u64,
-    /// The forwarding bridge's total of lost history at the receiver's first answer.
+    /// The forwarding bridge's total of lost history when the first round began.
     history_before: Option<u64>,
-    /// How many messages were missing in the history with which the feed has begun, as far as it was read.
+    /// How many messages are missing from the initial history, as far as that history has been read.
     missing_at_start: u64,
     /// The last message of that history that was checked. A new round may read the history again.
     checked: u64,
@@ -86,8 +86,7 @@ impl Upstream {
         self.missing.sent = None;
     }
 
-    /// Counts the missing ones among the messages of the history that the sender has skipped: those after the message
-    /// `after`, up to the message `last`.
+    /// Counts the missing messages among those of the history that the sender has skipped, `after + 1..=last`.
     pub(crate) fn check_history(&mut self, stream: &impl Stream, after: u64, last: u64) {
         let first = after.max(self.checked) + 1;
         if first <= last {

@@ -1,9 +1,9 @@
 //! Flow control of one feed: the frames that have not arrived, and how many more may follow. The congestion window is
 //! how many bytes may be in flight. The receiver acknowledges frames with receipts.
 //!
-//! The window grows while receipts come as fast as on an idle link, and shrinks when they take longer. So a fast link
-//! is filled whatever its round trip is. On a slow link, even one beyond a bridge that forwards the frames, messages
-//! wait in the publisher's ring, where newer ones replace them, and not in a queue on the way.
+//! The window grows while receipts come as fast as on an idle link, and shrinks when they take longer, so a fast link
+//! is filled whatever its round trip. If any link of the path is slow, messages wait in the publisher's ring, where
+//! newer ones replace them, and not in a queue of the network.
 
 use crate::path::Path;
 use shoal_bridge_core::time::Time;
@@ -35,7 +35,7 @@ const BASE_DELAY: Duration = Duration::from_millis(500);
 const BYTES_PER_SECOND: f64 = 50_000.0;
 const MAX_USUAL_ROUND_TRIP: Duration = Duration::from_secs(1);
 
-/// After so long without a frame, the link may no longer be as slow as it was.
+/// After this long without a frame, the measurements of a slow link are discarded.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A frame that has not arrived.
@@ -56,7 +56,7 @@ struct InFlight {
     at: Time,
     overdue_at: Time,
     /// The bytes that were in flight when the frame was sent, including the frame itself.
-    ahead: usize,
+    bytes_in_flight: usize,
 }
 
 pub(crate) struct Window {
@@ -86,7 +86,7 @@ impl InFlight {
     /// Whether the frame has been on its way for longer than it would be without congestion.
     fn has_queued(&self, now: Time, path: &Path) -> bool {
         let idle = path.round_trip();
-        // Long frames wait before the link, and do not fill its queue. So a smaller window would not shorten that queue.
+        // Long frames are paced by the gateway, so a smaller window would not shorten the link's current round trip.
         let unavoidable = if self.sent.is_long { idle.max(path.link.round_trip) } else { idle };
         now - self.at > unavoidable + (3 * idle).clamp(MIN_QUEUEING, MAX_QUEUEING)
     }
@@ -121,10 +121,11 @@ impl Window {
         self.shrunk = None;
     }
 
-    /// Datagrams go on during a dropout, so that the first one afterwards arrives at once.
+    /// Whether another frame may be sent. A feed that uses only datagrams keeps sending during a dropout, so that the
+    /// first datagram afterwards arrives at once.
     pub(crate) fn has_room(&self, now: Time, path: &Path) -> bool {
         let has_only_datagrams = path.link.has_datagrams && self.may_skip() && !self.has_long_frames();
-        // The window's size follows a link that has become slow only when the next receipt comes.
+        // The window shrinks only at a receipt, so stop at once if a long frame shows that the link has become slow.
         let is_queued = |oldest: &InFlight| oldest.sent.is_long && oldest.has_queued(now, path);
         if self.frames.front().is_some_and(is_queued) {
             return false;
@@ -147,7 +148,7 @@ impl Window {
         self.long > 0
     }
 
-    /// How long a frame of so many bytes may take on a link that works.
+    /// How long a frame of this size may take on a working link.
     pub(crate) fn longest_delay(&self, bytes: usize) -> Duration {
         let usual = self.round_trips.into_iter().fold(MAX_USUAL_ROUND_TRIP, Duration::min);
         (BASE_DELAY + 2 * usual + Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND))
@@ -167,7 +168,7 @@ impl Window {
         self.bytes += sent.cost();
         self.required += usize::from(!sent.may_be_lost);
         self.long += usize::from(sent.is_long);
-        self.frames.push_back(InFlight { sent, at: now, overdue_at, ahead: self.bytes });
+        self.frames.push_back(InFlight { sent, at: now, overdue_at, bytes_in_flight: self.bytes });
     }
 
     /// The send time of the frame in flight whose last entry is `number`.
@@ -190,7 +191,7 @@ impl Window {
         let Some(last) = last else { return traffic };
         let round_trip = now - last.at;
         self.active = now;
-        if last.ahead == last.sent.cost() && last.ahead < BATCH {
+        if last.bytes_in_flight == last.sent.cost() && last.bytes_in_flight < BATCH {
             path.record_round_trip(now, round_trip);
         }
         self.round_trips = [round_trip, self.round_trips[0], self.round_trips[1]];
@@ -203,11 +204,12 @@ impl Window {
 
     fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, path: &Path) {
         if !last.has_queued(now, path) {
-            let is_used = 2 * last.ahead.max(self.bytes + arrived) >= self.size;
+            // Grow only if at least half of the window is in use, and more slowly after the first congestion.
+            let is_used = 2 * last.bytes_in_flight.max(self.bytes + arrived) >= self.size;
             let more = if self.shrunk.is_none() { arrived } else { arrived / 4 };
             self.size = MAX_WINDOW.min(self.size + if is_used { more } else { 0 });
-        } else if self.shrunk.is_none_or(|shrunk| last.at > shrunk) && last.ahead > MIN_WINDOW {
-            self.size = MIN_WINDOW.max(self.size.min(last.ahead) / 2);
+        } else if self.shrunk.is_none_or(|shrunk| last.at > shrunk) && last.bytes_in_flight > MIN_WINDOW {
+            self.size = MIN_WINDOW.max(self.size.min(last.bytes_in_flight) / 2);
             self.shrunk = Some(now);
         }
     }

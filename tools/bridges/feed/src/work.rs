@@ -36,8 +36,8 @@ impl Work {
         number: u64,
         out: &mut Vec<u8>,
     ) -> Result<Option<Peeked>> {
-        let claimed = (self.sent.len() < self.consumers).then(|| self.queue.claim(stream.head()));
-        let Some(item) = claimed.flatten() else { return Ok(None) };
+        let claimed = if self.sent.len() < self.consumers { self.queue.claim(stream.head()) } else { None };
+        let Some(item) = claimed else { return Ok(None) };
         let read = stream.peek(item..=item, out);
         let Ok(Some(found)) = read else {
             self.queue.give_back(item);

@@ -1,4 +1,5 @@
-//! The main loop of the bridge. It keeps the graphs of both sides up to date, and sends the domain's messages.
+//! The main loop of the bridge. It keeps the graphs of both sides up to date, sends the domain's messages, and forwards
+//! service calls. Start at [`Bridge::run`]; `events` and `entities` handle what arrives from the network.
 
 mod entities;
 mod events;
@@ -43,9 +44,9 @@ use std::time::{Duration, Instant};
 use zenoh::sample::{Sample, SampleKind};
 use zenoh::{Session, Wait};
 
-/// While a large system starts, the graph changes constantly. Reading the graph may take at most one part in this many
-/// of the bridge's time, but is never postponed for longer than [`TICK`].
-const SYNC_SHARE: u32 = 10;
+/// While a large system starts, the graph changes constantly. After reading the graph, the bridge waits this many times
+/// as long as the read took before it reads again, but no longer than [`TICK`].
+const SYNC_TIME_DIVISOR: u32 = 10;
 
 /// How often the bridge writes its status, and removes the proxies of entities that have left the network.
 const TICK: Duration = Duration::from_secs(1);
@@ -67,7 +68,7 @@ struct Network {
     refused: HashMap<String, Refusal>,
     /// The entities whose tokens have been withdrawn, and when that happened.
     absent: HashMap<String, Instant>,
-    /// The tokens of the absent entities whose bridges were asked whether the link works.
+    /// The absent entities' tokens, by the ID of the probe that checks whether the link to their bridge still works.
     probed: HashMap<frame::Id, String>,
     /// The entities that have no proxy yet, because shared memory or the registry was full.
     pending: HashSet<String>,
@@ -75,14 +76,13 @@ struct Network {
     on_dds: HashSet<Key>,
     /// How many slots of the registry the other bridges of the domain leave to this one.
     slots: usize,
-    /// How many of the entities belong to each site.
-    of_site: HashMap<frame::Site, usize>,
-    /// Events that wait until Zenoh has computed its routes. `since` is the time at which the wait began.
+    entities_per_site: HashMap<frame::Site, usize>,
+    /// Events that are postponed until Zenoh has computed its routes, and the time at which that wait began.
     postponed: Vec<Event>,
     since: Option<Instant>,
-    /// When to check the proxies again. Some wait for another bridge of this domain to create them, or for their
-    /// messages to be sent before they are replaced.
-    deferred: Option<Instant>,
+    /// When to call `reconcile_proxies` again: a proxy may be waiting for another bridge of this domain to create it,
+    /// or for its messages to be sent before it is replaced.
+    reconcile_at: Option<Instant>,
 }
 
 impl Network {
@@ -122,7 +122,7 @@ pub struct Bridge {
     needs_sync: bool,
     /// The earliest time at which the bridge reads the graph again.
     next_sync: Instant,
-    /// The same, if a request or response waits for that.
+    /// Like `next_sync`, but earlier. It applies while a request or response waits for the graph to be read.
     next_urgent_sync: Instant,
     next_tick: Instant,
     _token: zenoh::liveliness::LivelinessToken,
@@ -209,7 +209,7 @@ impl Bridge {
         self.member.stop.clone()
     }
 
-    /// Runs until the bridge is [stopped](Stop::stop). Calls `is_alive` each second while it makes progress.
+    /// Runs until the bridge is [stopped](Stop::stop). Calls `is_alive` once a second as a heartbeat.
     ///
     /// # Errors
     /// The registry of the domain is damaged, or [`Error::Outlived`].
@@ -219,7 +219,7 @@ impl Bridge {
                 self.sync_graph()?;
             }
             let routes = self.handle_events();
-            if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
+            if self.network.reconcile_at.take_if(|at| *at <= Instant::now()).is_some() {
                 self.reconcile_proxies();
             }
             let sending = self.senders.forward(&self.outbox, &self.exports)?;
@@ -232,7 +232,7 @@ impl Bridge {
             let watching = self.probe_sites();
             let timers = least([sending, calling, receiving, watching, self.renew_leases(), self.samples.retry(now())]);
             let timers = timers.map(|due| Instant::now() + TICK.min(due - now()));
-            let moments = [routes, timers, self.network.deferred, self.needs_sync.then_some(self.next_sync)];
+            let moments = [routes, timers, self.network.reconcile_at, self.needs_sync.then_some(self.next_sync)];
             self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
         }
         Ok(())
@@ -240,8 +240,8 @@ impl Bridge {
 
     /// Forwards requests and responses, and returns the time at which to call again.
     ///
-    /// They follow the tokens of all entities that were created before them. So a node that subscribes and then calls a
-    /// service gets the message that the service publishes: the remote bridge has the subscription before the request.
+    /// A request or response is sent only after the tokens of all entities that were created before it. If a node
+    /// subscribes and then calls a service, the remote bridge thus has the subscription when the service publishes.
     fn forward_calls(&mut self) -> Result<Option<Time>> {
         let taken = now();
         let has_requests = self.outgoing.take(taken);
@@ -266,8 +266,7 @@ impl Bridge {
         Ok(self.outgoing.due())
     }
 
-    /// Probes the sites that do not answer, and reports them to a DDS bridge of the domain. Returns when to check
-    /// again.
+    /// Probes the sites that do not answer, and reports them to the domain's DDS bridge. Returns when to call again.
     fn probe_sites(&mut self) -> Option<Time> {
         if now() < self.silence.next {
             return Some(self.silence.next);
@@ -280,7 +279,6 @@ impl Bridge {
         self.silence.is_waiting().then_some(self.silence.next)
     }
 
-    /// Checks without waiting whether the graph of the domain has changed.
     fn check_graph(&mut self) -> Result<()> {
         let mut ready = [false];
         wait(
@@ -317,7 +315,6 @@ impl Bridge {
         Ok(())
     }
 
-    /// Waits until there is something to do.
     fn sleep(&mut self, until: Instant) -> Result<()> {
         let guards = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.wake_up)];
         let items = guards.into_iter().chain(self.senders.waitables()).chain(self.incoming.waitables());
@@ -339,7 +336,7 @@ impl Bridge {
         self.exports.update(&self.options.view, &entries, &own, &self.member.context.demands());
         let living = entries.iter().map(|entry| entry.ctx_id).collect();
         let files = self.member.context.dir().names().unwrap_or_default();
-        // The first message that arrives needs its watermark.
+        // Load the watermarks of earlier bridges before any message can arrive, so that no loss is counted twice.
         self.feeds.inherit(now(), left_behind(&files, &living));
         // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
         self.incoming.set_services(now(), session, &self.exports.served, &self.inbox);
@@ -357,7 +354,7 @@ impl Bridge {
         }
         self.reconcile_proxies();
         self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
-        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SYNC_SHARE);
+        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SYNC_TIME_DIVISOR);
         Ok(())
     }
 

@@ -1,4 +1,5 @@
-//! Publishes in the domain's shared memory what has arrived from the network.
+//! Publishes messages from the network in the domain. `Arrived` presents a Zenoh payload as a message to publish, and
+//! `Proxy` is the publisher to which a feed delivers.
 
 use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::handover::MessageNames;
@@ -42,7 +43,8 @@ impl<'a> Arrived<'a> {
         (fits && read(payload, at, &mut header).is_ok()).then_some(Self { payload, at, length, header, relayed, age })
     }
 
-    /// Makes the message count as this one of its publisher, sent so long ago.
+    /// Sets the origin and number by which subscriptions recognize a duplicate, and the time since the message was
+    /// sent.
     pub(crate) fn with_origin(self, relayed: Relayed, age: Duration) -> Self {
         Self { relayed: Some(relayed), age, ..self }
     }
@@ -91,9 +93,9 @@ pub(crate) enum RemovalCause {
 /// A proxy publisher at the end of a feed.
 pub(crate) struct Proxy {
     pub(crate) local: ProxyPublisher,
-    /// When a volatile subscription has last joined others.
+    /// When a volatile subscription last joined while others already existed.
     newest_join: Option<Time>,
-    /// `None`: no DDS bridge could carry this publisher.
+    /// Identifies messages that a DDS bridge delivers too. `None`: no DDS bridge could carry this publisher.
     pub(crate) names: Option<MessageNames>,
 }
 
@@ -102,8 +104,9 @@ impl Proxy {
         Self { local, newest_join: None, names: None }
     }
 
-    /// The age that a message gets in the domain. A lifespan needs the true age, and so does a volatile subscription
-    /// that has to skip the message. A deadline would be missed early, because it also counts from the send time.
+    /// The age with which a message is published: its true age, or zero. The true age is needed for a lifespan, and so
+    /// that a volatile subscription skips what was sent before it joined. But with a deadline the age is always zero,
+    /// because a deadline also counts from the send time, and would be missed early.
     fn age_in_domain(&mut self, age: Duration, is_history: bool) -> Duration {
         let Qos { lifespan, deadline, .. } = *self.local.publisher().qos();
         let precedes_newcomer =
@@ -141,7 +144,7 @@ impl Sink for Proxy {
         if lease.is_some() {
             // A work queue cannot have a lifespan.
             self.local.remove_max_age();
-            // Each of its items has to reach a consumer, whatever DDS has delivered.
+            // Every item has to reach a consumer, so do not skip those that DDS has delivered.
             self.names = None;
         }
         // This call makes subscriptions report their progress from the first message on.
@@ -163,7 +166,7 @@ impl Sink for Proxy {
         age: Duration,
     ) -> Result<u64, Unpublished> {
         let Some(message) = Arrived::part(payload, at.start, at.len(), None) else {
-            // The sender or a hub has left the bytes out, because the message exceeds a quota.
+            // The sender or a bridge on the way has stripped the bytes, because the message exceeds a quota.
             self.local.report_too_long(at.len());
             return Err(Unpublished::Refused);
         };

@@ -1,4 +1,7 @@
-//! Creates and removes the proxies of remote nodes and endpoints.
+//! Creates and removes the proxies of remote nodes and endpoints, as their tokens appear and disappear.
+//!
+//! An entity whose token has disappeared is *absent*. It may have been deleted, or only cut off by a lost link. Its
+//! proxy is kept until the bridge knows which, but a cut-off entity is given up after `--patience`.
 
 use super::{Bridge, TICK};
 use crate::domain::{Proxy, RemovalCause};
@@ -23,8 +26,7 @@ use std::time::{Duration, Instant};
 /// proxy of an endpoint stays for this long after its token is withdrawn.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// After a remote bridge has appeared, the next of its tokens may take this long to arrive, or as long as the link
-/// timeout if that is longer.
+/// How long a reconnected bridge may pause between the tokens that it declares again. A longer link timeout wins.
 const REDECLARATION_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// If the domain has another bridge with a lower context ID, this bridge waits this long for it to create the proxy of
@@ -32,7 +34,7 @@ const REDECLARATION_TIMEOUT: Duration = Duration::from_secs(6);
 const OTHER_BRIDGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Bridge {
-    /// Handles a token that has appeared. Tokens of this domain's own entities are ignored.
+    /// Tokens of this domain's own entities are ignored.
     pub(super) fn on_token_added(&mut self, key: &str) {
         if let Some(entity) = self.network.entities.get(key) {
             self.network.absent.remove(key);
@@ -58,11 +60,11 @@ impl Bridge {
         }
         let topic = original.endpoint.as_ref().map(|endpoint| tokens::key(view, endpoint)).unwrap_or_default();
         let entity = Entity { gid: token::gid(key), topic, original, token, node: None, arrived_at: Instant::now() };
-        self.exports.meets_humble |= entity.has_no_hash();
+        self.exports.has_humble_peer |= entity.has_no_hash();
         self.needs_sync = true;
         if let Some(site) = entity.site() {
             self.network.sites.record_declaration(site, entity.arrived_at);
-            *self.network.of_site.entry(site).or_default() += 1;
+            *self.network.entities_per_site.entry(site).or_default() += 1;
         }
         self.network.entities.insert(key.to_owned(), entity);
         self.add_proxy(key);
@@ -79,8 +81,9 @@ impl Bridge {
                 if entity.kind() == Kind::Service {
                     self.outgoing.on_service_absent(entity);
                 }
-                let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
-                if let Some(site) = site.filter(|_| entity.kind() != Kind::Publisher) {
+                let needs_probe =
+                    |site: &Site| self.network.sites.name(*site).is_some() && entity.kind() != Kind::Publisher;
+                if let Some(site) = entity.site().filter(needs_probe) {
                     // Probe the link: no feed has this ID, so the remote bridge answers `Closed` if the link works.
                     self.outbox.answer(site, entity.id(), 0, FrameBody::Ask);
                     self.network.probed.insert(entity.id(), key.to_owned());
@@ -117,7 +120,7 @@ impl Bridge {
         }
         self.network.probed.remove(&frame::id(&gid));
         if let Some(site) = self.network.entities.remove(key).and_then(|entity| entity.site()) {
-            self.network.of_site.entry(site).and_modify(|count| *count -= 1);
+            self.network.entities_per_site.entry(site).and_modify(|count| *count -= 1);
         }
         self.network.absent.remove(key);
     }
@@ -131,14 +134,15 @@ impl Bridge {
             }
         }
         self.network.sites.forget(self.options.patience);
-        self.network.of_site.retain(|_, count| *count > 0);
+        self.network.entities_per_site.retain(|_, count| *count > 0);
     }
 
-    /// Decides how to remove an entity whose token is absent. `None`: keep it for now, so that it can continue if the
-    /// token returns.
+    /// Decides why an absent entity is removed. `None`: keep it for now, so that it can continue if its token returns.
     fn removal_cause(&mut self, key: &str, since: Instant) -> Option<RemovalCause> {
         let entity = self.network.entities.get(key)?;
-        if self.network.is_on_dds(entity) && entity.site().is_some_and(|site| self.network.sites.name(site).is_none()) {
+        let is_unreachable = |site| self.network.sites.name(site).is_none();
+        // DDS can take over at once, so there is no need to wait for the link.
+        if self.network.is_on_dds(entity) && entity.site().is_some_and(is_unreachable) {
             return Some(RemovalCause::CutOff);
         }
         if since.elapsed() < LINGER {
@@ -150,7 +154,7 @@ impl Bridge {
             let is_cut_off = lost.is_some_and(|lost| lost + LINGER > since);
             return if is_cut_off { cut_off(since) } else { Some(RemovalCause::Left) };
         };
-        if self.network.sites.name(site).is_none() {
+        if is_unreachable(site) {
             return cut_off(self.network.sites.changed(site).unwrap_or(since));
         }
         (!self.may_return(site, since) && !self.feeds.expects_more(entity.id())).then_some(RemovalCause::Left)
@@ -175,7 +179,7 @@ impl Bridge {
         }
     }
 
-    /// Sends what it can to the subscriptions with these tokens, before they get a weaker QoS. Warns of the rest.
+    /// Flushes the messages for these subscriptions before they get a weaker QoS. Warns if some remain unsent.
     fn drain(&mut self, weakened: &[String]) {
         if weakened.is_empty() {
             return;
@@ -193,9 +197,9 @@ impl Bridge {
         }
     }
 
-    /// Creates the proxies that another bridge no longer has, and removes those that another bridge has now. Also
-    /// recreates the proxy of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash, and
-    /// an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
+    /// Recreates the proxies that are out of date: another bridge has dropped or taken over the entity, the domain now
+    /// knows the type hash that a ROS 2 Humble endpoint lacks, or an `rmw_zenoh_cpp` subscription needs a different QoS
+    /// to match the local publishers.
     pub(super) fn reconcile_proxies(&mut self) {
         let mut changed = Vec::new();
         let mut weakened = Vec::new();
@@ -208,14 +212,15 @@ impl Bridge {
             let must_weaken = entity.matches_any_qos().is_some_and(|(old, _)| differs(old, old.qos));
             let may_recover = entity.matches_any_qos().is_some_and(|(old, requested)| differs(old, requested));
             // A new relay would lose the unsent messages, such as the last ones of the publisher that has just left.
-            let gets_qos = must_weaken || may_recover && self.senders.is_drained(entity);
+            let gets_qos = must_weaken || (may_recover && self.senders.is_drained(entity));
             if must_weaken {
                 weakened.push(key.clone());
             }
             if may_recover && !gets_qos {
-                self.network.deferred = least([self.network.deferred, Some(Instant::now() + TICK)]);
+                self.network.reconcile_at = least([self.network.reconcile_at, Some(Instant::now() + TICK)]);
             }
-            if is_elsewhere == entity.node.is_some() || (gets_hash || gets_qos) && !is_elsewhere {
+            let changes_bridge = is_elsewhere == entity.node.is_some();
+            if changes_bridge || ((gets_hash || gets_qos) && !is_elsewhere) {
                 changed.push(key.clone());
             }
         }
@@ -242,17 +247,17 @@ impl Bridge {
         }
     }
 
-    /// Creates the proxy of an entity, unless another bridge has one.
     fn add_proxy(&mut self, key: &str) {
         let (Some(entity), own) = (self.network.entities.get(key), self.member.context.id()) else { return };
         // A publisher's limits depend on the name of its bridge, and the token with that name may arrive later.
         let lacks_name = entity.site().is_some_and(|site| self.network.sites.name(site).is_none());
-        if self.network.nodes.is_elsewhere(own, &entity.token.node) || lacks_name && entity.kind() == Kind::Publisher {
+        if self.network.nodes.is_elsewhere(own, &entity.token.node) || (lacks_name && entity.kind() == Kind::Publisher)
+        {
             return;
         }
         let later = entity.arrived_at + OTHER_BRIDGE_TIMEOUT;
         if self.network.nodes.defers(own, &entity.token.node) && later > Instant::now() {
-            self.network.deferred = self.network.deferred.into_iter().chain([later]).min();
+            self.network.reconcile_at = least([self.network.reconcile_at, Some(later)]);
         } else if let Err(reason) = self.create_proxy(key) {
             // Forget the entity, or the bridge would retry forever: each attempt changes the graph, and each change of
             // the graph would cause another attempt.
@@ -267,7 +272,7 @@ impl Bridge {
         }
     }
 
-    /// Tries again to create the proxies that have found no room.
+    /// Tries again to create the proxies for which shared memory or the registry was full. Stops at the first failure.
     pub(super) fn retry_pending_proxies(&mut self) {
         for key in self.network.pending.clone() {
             self.on_token_added(&key);
@@ -295,7 +300,7 @@ impl Bridge {
             Kind::Publisher => self.create_publisher_proxy(key, &node)?,
             Kind::Subscription => {
                 let relay = Relay::new(&node, &endpoint.name, &endpoint.endpoint().type_info(), endpoint.qos)?;
-                // DDS has carried what was published while no Zenoh bridge ran.
+                // Do not resend what was published while no Zenoh bridge ran, if DDS has carried it.
                 let resumes = !self.network.is_on_dds(entity);
                 self.senders.add(entity, &endpoint.name, relay, &self.network.sites, resumes);
             }
@@ -327,7 +332,8 @@ impl Bridge {
             self.leases.add(key.to_owned(), &endpoint.qos);
         }
         if let Some(site) = site {
-            if max_age.or(span(endpoint.qos.lifespan)).and(span(endpoint.qos.deadline)).is_some() {
+            let expires = max_age.is_some() || span(endpoint.qos.lifespan).is_some();
+            if expires && span(endpoint.qos.deadline).is_some() {
                 self.outbox.links.warn_once(format!(
                     "{:?} has a deadline, so its lifespan or max-age restarts when a message arrives",
                     endpoint.name

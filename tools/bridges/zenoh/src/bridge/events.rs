@@ -16,7 +16,6 @@ const ROUTES_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_EVENTS_PER_PASS: usize = 1024;
 
 impl Bridge {
-    /// Handles the pending events, and returns the time at which to call again.
     pub(super) fn handle_events(&mut self) -> Option<Instant> {
         let events: Vec<_> = self.events.try_iter().take(MAX_EVENTS_PER_PASS).collect();
         let more = (events.len() == MAX_EVENTS_PER_PASS).then(Instant::now);
@@ -29,8 +28,8 @@ impl Bridge {
         }
         for event in events {
             match event {
-                // The token of a bridge keeps its place among the others. If its return overtook their withdrawal, they
-                // would seem to have left on a working link.
+                // Postpone the tokens of bridges too, to keep the order. If a bridge's return overtook the withdrawal
+                // of its entities' tokens, those entities would seem to have been deleted on a working link.
                 Event::Bridge { .. } | Event::Token { .. } | Event::History { .. } if routes.is_some() => {
                     self.network.postponed.push(event);
                 }
@@ -40,10 +39,11 @@ impl Bridge {
         more.or(routes)
     }
 
-    /// The time until which new tokens wait for Zenoh's routes at most. `None`: they need not wait.
+    /// The latest time until which new tokens are postponed. `None`: Zenoh has its routes, or the wait has timed out.
     fn routes_deadline(&mut self) -> Option<Instant> {
         let since = *self.network.since.get_or_insert_with(Instant::now);
-        Some(since + ROUTES_TIMEOUT).filter(|last| *last > Instant::now() && !self.outbox.links.are_routed())
+        let deadline = since + ROUTES_TIMEOUT;
+        (deadline > Instant::now() && !self.outbox.links.are_routed()).then_some(deadline)
     }
 
     fn handle(&mut self, event: Event) {
@@ -56,15 +56,19 @@ impl Bridge {
             Event::History { topic, history_key } => self.samples.fetch(&self.outbox.session, &topic, &history_key),
             Event::NoRoom => self.samples.retry_soon(),
             Event::Request(query) => self.incoming.on_query(now(), query),
-            Event::Asked(key) => self.outgoing.on_request(key),
-            Event::QueryEnded { call, number, is_settled } => self.outgoing.end_query(now(), call, number, is_settled),
+            Event::LocalRequest(key) => self.outgoing.on_request(key),
+            Event::QueryEnded { call, number, is_answered } => {
+                self.outgoing.end_query(now(), call, number, is_answered)
+            }
         }
     }
 
-    /// Handles the token of a remote bridge that has appeared or disappeared.
     fn on_bridge_token(&mut self, key: &str, is_alive: bool) {
-        let other = parse_bridge_token(key).filter(|(_, site, _)| *site != self.member.site);
-        let (Some((domain, site, name)), own) = (other, self.options.view.domain_id) else { return };
+        let Some((domain, site, name)) = parse_bridge_token(key) else { return };
+        if site == self.member.site {
+            return;
+        }
+        let own = self.options.view.domain_id;
         match (is_alive, domain == own) {
             (true, true) => log::info!("reaches the bridge {name:?}"),
             (true, false) => {
@@ -86,8 +90,7 @@ impl Bridge {
         self.needs_sync = true;
     }
 
-    /// Handles a frame. All bridges of this domain receive it, and only the bridge that represents the sender's nodes
-    /// answers.
+    /// Handles a frame. All bridges of this domain receive it, but only the one with the sender's proxies answers.
     fn on_frame(&mut self, frame: Frame) {
         let answer = (frame.body == FrameBody::Closed).then_some((frame.feed, frame.round));
         if let Some(fallback) = self.silence.on_frame(now(), frame.from, answer) {
@@ -124,13 +127,14 @@ impl Bridge {
         if Token::parse(key).is_none_or(|token| token.node.site != Some(site)) {
             return false;
         }
-        if self.outbox.links.sum_behind(site, &self.network.of_site) >= self.options.link.quotas.entities {
+        if self.outbox.links.sum_over_link(site, &self.network.entities_per_site) >= self.options.link.quotas.entities {
             self.outbox.links.rejections.exceed(&self.network.sites.describe(site), Excess::Entities);
             return false;
         }
         self.on_token_added(key);
         // If the proxy cannot be created now, its next offer causes another attempt.
         let is_admitted = !self.network.refused.contains_key(key);
+        // The token may never arrive, so treat it as absent until it does.
         self.on_token_removed(key);
         is_admitted
     }

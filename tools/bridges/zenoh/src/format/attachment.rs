@@ -26,8 +26,8 @@ pub const ALREADY_ANSWERED: &str = "it was answered before";
 /// The error reply that a gateway puts in the place of a response beyond its quota.
 pub const TOO_LONG: &str = "the response exceeds the quota `message` of a bridge; raise it with --quota message=...";
 
-/// Whether a key is that of the service that returns the result of an action. Its requests change nothing, so they are
-/// sent again as new ones, to any peer.
+/// Whether this is the key of an action's `get_result` service. Its requests are idempotent, so they can be sent again
+/// as new requests, to any peer.
 pub fn asks_for_result(key: &str) -> bool {
     key_has_part(key, GET_RESULT)
 }
@@ -71,7 +71,7 @@ pub struct CallHeader {
     pub attachment: Attachment,
     /// The client's calls before this one are closed. `None`: the sender never repeats a request.
     pub oldest_open: Option<i64>,
-    /// For a repeated request: how long ago it may have been sent first.
+    /// For a repeated request: an upper bound for the time since it was first sent.
     pub repeated_after: Option<Duration>,
 }
 
@@ -100,7 +100,8 @@ impl CallHeader {
         let oldest_open: Option<i64> = parameter.and_then(|number| number.parse().ok());
         let mut repeated_after = None;
         if !rest.is_empty() {
-            let micros = rest.try_into().ok().filter(|_| oldest_open.is_some()).map(u64::from_le_bytes)?;
+            // Only a request with the parameter can be a repeated one.
+            let micros = oldest_open.and(rest.try_into().ok()).map(u64::from_le_bytes)?;
             repeated_after = Some(Duration::from_micros(micros));
         }
         Some(Self { attachment: Attachment::of(Some(&ZBytes::from(attachment)))?, oldest_open, repeated_after })

@@ -24,8 +24,8 @@ pub fn data_key(domain: usize, name: &str, type_name: &str, hash: &TypeHash) -> 
     format!("{domain}/{}/{}/{}", name.trim_matches('/'), to_dds(type_name), hash_text(hash))
 }
 
-/// The name in a key that begins with a [`data_key`], and whether it is a service's. `None`: it is no such key, or it has
-/// a wildcard where it names the topic or service.
+/// Returns the name in a key that begins with a [`data_key`], and whether it names a service. `None`: the key has
+/// another form, or a wildcard in that part.
 pub fn parse_data_key(key: &str) -> Option<(String, bool)> {
     let (before, after) = key.split_once("::dds_::")?;
     let ((_, name), type_name) = (before.rsplit_once('/')?.0.split_once('/')?, after.split('/').next()?);

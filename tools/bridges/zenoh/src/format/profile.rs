@@ -12,7 +12,6 @@ const BEST_AVAILABLE: i64 = i64::MAX - 1;
 /// The default profile. A token leaves out each value that equals the value here.
 const DEFAULT: Qos = Qos { depth: 42, ..Qos::DEFAULT };
 
-/// The numbers of a profile, in the order in which they are written.
 fn numbers(qos: &Qos) -> [i64; 11] {
     let [deadline, lifespan, lease] =
         [qos.deadline, qos.lifespan, qos.lease].map(|time| [time / SECOND, time % SECOND]);
@@ -32,7 +31,6 @@ fn numbers(qos: &Qos) -> [i64; 11] {
     ]
 }
 
-/// The separators between the numbers.
 const SEPARATORS: [char; 10] = [':', ':', ',', ':', ',', ':', ',', ':', ',', ','];
 
 /// Writes a profile.

@@ -17,7 +17,7 @@ use shoal_bridge_core::names::{from_dds, to_dds};
 use shoal_rmw::{Gid, Kind, Qos, TypeHash};
 use xxhash_rust::xxh3::xxh3_128;
 
-const SPACE: &str = "@ros2_lv";
+const PREFIX: &str = "@ros2_lv";
 
 /// Without this suffix, publishers of ROS 2 Lyrical send no messages with a `uint8[]` to a subscription.
 const BACKENDS: &str = "/backends:cpu:";
@@ -85,22 +85,23 @@ pub struct Token {
 
 /// The key expression that matches all tokens of a domain.
 pub fn all(domain: usize) -> String {
-    format!("{SPACE}/{domain}/**")
+    format!("{PREFIX}/{domain}/**")
 }
 
 /// Whether a key is that of a token.
 pub fn is_token(key: &str) -> bool {
-    key.starts_with(SPACE)
+    key.starts_with(PREFIX)
 }
 
-fn mangled(text: &str) -> String {
+/// Escapes a name, so that it forms one non-empty part of a key.
+fn escape(text: &str) -> String {
     match text {
         "" => "%".to_owned(),
         text => text.replace('/', "%"),
     }
 }
 
-fn plain(part: &str) -> String {
+fn unescape(part: &str) -> String {
     part.replace('%', "/")
 }
 
@@ -111,21 +112,21 @@ fn kind_text(kind: Kind) -> &'static str {
 impl Token {
     /// Writes the key.
     pub fn to_key(&self) -> String {
-        let Some(site) = self.node.site else { return self.plain_key() };
+        let Some(site) = self.node.site else { return self.key_without_site() };
         let reads = self.endpoint.as_ref().is_some_and(|endpoint| endpoint.kind == Kind::Subscription);
-        format!("{}{}/{VERSION}:{site:x}", self.plain_key(), if reads { BACKENDS } else { "" })
+        format!("{}{}/{VERSION}:{site:x}", self.key_without_site(), if reads { BACKENDS } else { "" })
     }
 
-    fn plain_key(&self) -> String {
+    fn key_without_site(&self) -> String {
         let Token { node, endpoint } = self;
         let id = endpoint.as_ref().map_or(&node.id, |endpoint| &endpoint.id);
         let kind = kind_text(endpoint.as_ref().map_or(Kind::Node, |endpoint| endpoint.kind));
         let NodeToken { domain, session, id: node_id, .. } = node;
-        let [enclave, namespace, name] = [&node.enclave, &node.namespace, &node.name].map(|text| mangled(text));
-        let key = format!("{SPACE}/{domain}/{session}/{node_id}/{id}/{kind}/{enclave}/{namespace}/{name}");
+        let [enclave, namespace, name] = [&node.enclave, &node.namespace, &node.name].map(|text| escape(text));
+        let key = format!("{PREFIX}/{domain}/{session}/{node_id}/{id}/{kind}/{enclave}/{namespace}/{name}");
         let Some(endpoint) = endpoint else { return key };
         let (ty, hash) = (to_dds(&endpoint.type_name), hash_text(&endpoint.type_hash));
-        format!("{key}/{}/{ty}/{hash}/{}", mangled(&endpoint.name), profile::to_text(&endpoint.qos))
+        format!("{key}/{}/{ty}/{hash}/{}", escape(&endpoint.name), profile::to_text(&endpoint.qos))
     }
 
     /// Parses a key, and ignores parts that newer versions add at the end. `None`: the key is not a token of a known
@@ -134,20 +135,20 @@ impl Token {
         let (key, site) = split_site(key);
         let mut parts = key.split('/');
         let mut next = || parts.next().filter(|part| !part.is_empty());
-        if next()? != SPACE {
+        if next()? != PREFIX {
             return None;
         }
         let domain = next()?.parse().ok()?;
         let [session, node_id, id] = [next()?, next()?, next()?].map(str::to_owned);
         let text = next()?;
         let kind = KINDS.iter().find(|(_, known)| *known == text)?.0;
-        let [enclave, namespace, name] = [next()?, next()?, next()?].map(plain);
+        let [enclave, namespace, name] = [next()?, next()?, next()?].map(unescape);
         let node = NodeToken { domain, session, id: node_id, enclave, namespace, name, site };
         if kind == Kind::Node {
             return Some(Token { node, endpoint: None });
         }
         // Refuse wildcards: they could match topics that the rules deny.
-        let name = Some(plain(next()?)).filter(|name| name.starts_with('/') && !key.contains('*'))?;
+        let name = Some(unescape(next()?)).filter(|name| name.starts_with('/') && !key.contains('*'))?;
         let type_name = from_dds(next()?)?;
         let type_hash = parse_hash(next()?);
         let qos = profile::from_text(next()?)?;
@@ -155,7 +156,6 @@ impl Token {
     }
 }
 
-/// A key without its site, and the site.
 fn split_site(key: &str) -> (&str, Option<Site>) {
     let split = key.rsplit_once('/').and_then(|(before, last)| {
         Some((before, Some(Site::from_str_radix(last.strip_prefix(VERSION)?.strip_prefix(':')?, 16).ok()?)))

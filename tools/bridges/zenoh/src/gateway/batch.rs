@@ -1,8 +1,9 @@
 //! Zenoh's messages on the wire.
 //!
-//! A stream is a sequence of batches, each after two bytes with its length. A batch has transport messages: frames with
-//! whole network messages, a fragment of a long one, or a step of the handshake. Zenoh numbers the frames and fragments
-//! of each priority, and accepts gaps. So the gateway may reorder priorities, and leave messages out.
+//! A stream is a sequence of batches, each with a two-byte length prefix. A batch contains transport messages: frames
+//! (Zenoh's, not a feed's) with whole network messages, fragments of a long message, or handshake messages. Zenoh
+//! numbers the frames and fragments of each priority, and accepts gaps, so the gateway may reorder priorities and drop
+//! messages.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind};
@@ -18,7 +19,7 @@ use zenoh_protocol::transport::frame::FrameHeader;
 use zenoh_protocol::transport::{self, TransportBody, TransportMessage};
 use zenoh_protocol::zenoh::{self, put};
 
-/// No batch has this many bytes.
+/// A size that exceeds that of any batch.
 pub(super) const WHOLE_BATCH: usize = 1 << 16;
 
 /// The size of the length prefix of a batch.
@@ -82,12 +83,10 @@ impl Batch {
         Ok(Self(bytes.into()))
     }
 
-    /// The batch with its length prefix, as it is written to a stream.
     pub(super) fn bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// The batch without its length prefix.
     pub(super) fn content(&self) -> &[u8] {
         &self.0[PREFIX..]
     }
@@ -141,8 +140,8 @@ impl Batch {
     }
 }
 
-/// A query with the number `request` for a key that nobody serves. It replaces a query that the gateway has refused.
-/// The next Zenoh router ends it at once, so the caller does not wait for a timeout.
+/// Encodes a query with the number `request` for a key that nobody serves, to replace a query that the gateway has
+/// refused. The next Zenoh router ends it at once, so the caller does not wait for a timeout.
 pub(super) fn unanswerable(request: u32) -> Vec<u8> {
     let mut bytes = vec![id::REQUEST | push::flag::N];
     // Writing to a vector does not fail.
@@ -189,16 +188,15 @@ pub(super) fn without_payload(first: &ZSlice) -> Option<Vec<u8>> {
     if imsg::has_flag(header, put::flag::Z) {
         skip_all(rest, "Put").ok()?;
     }
-    // The length of the payload comes next.
+    // The length of the payload comes next: write it as zero.
     Some([&first[..first.len() - rest.len()], &[0]].concat())
 }
 
-/// The message that these fragments make up.
 pub(super) fn assemble(fragments: &ZBuf, reliability: Reliability) -> Option<NetworkMessage> {
     Zenoh080Reliability::new(reliability).read(&mut zenoh_buffers::reader::HasReader::reader(fragments)).ok()
 }
 
-/// The beginning of a sample, a query or a reply.
+/// The fields at the start of a sample, query or reply, which its first fragment is enough to decode.
 pub(super) struct Head {
     pub(super) key: WireExpr<'static>,
     /// The message is a sample that may be dropped on a congested link.

@@ -1,5 +1,8 @@
-//! One link, from its handshake to its end: it carries batches of Zenoh messages between Zenoh's local socket and the
-//! network.
+//! Runs one link, from its handshake to its end. `outward` and `inward` carry batches between Zenoh's local socket and
+//! the network. `watch` checks the link periodically, and closes it with an error if it should be reconnected.
+//!
+//! A link has an *alternative* if a second connection to the same peer (a *standby*) waits in its handshake, or if a
+//! new connection would use another network interface. Such a link fails over as soon as TCP stalls.
 
 #[cfg(test)]
 mod tests;
@@ -39,8 +42,8 @@ const MAX_WRITE_BYTES: usize = 60 << 10;
 /// How often a link checks its time limits.
 const TICK: Duration = Duration::from_millis(250);
 
-/// A link with an alternative ends when TCP has got no acknowledgement for this time and two round trips. Such a link
-/// is checked five times in this time, and sends a keep-alive if it is quiet.
+/// A link with an alternative is closed when TCP has received no acknowledgement for this time plus two round trips. It
+/// is checked five times in this time, and sends keep-alives while idle, so that there is something to acknowledge.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
@@ -48,14 +51,14 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 /// one side has declared nothing and the peer has sent no declaration for this long.
 const ROUTE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// That time doubles up to so often while links stay without a route, because Zenoh may merely be slow.
+/// `ROUTE_TIMEOUT` doubles after each link that finds no route, at most this many times: Zenoh may merely be slow.
 const MAX_DOUBLINGS: u32 = 4;
 
 /// The peer's initial declarations count as complete once the link is older than this and the peer pauses.
-const MIN_SETTLING_TIME: Duration = Duration::from_secs(30);
+const MIN_STARTUP_TIME: Duration = Duration::from_secs(30);
 
 /// On a link older than this, the initial declarations count as complete even if the peer has not paused.
-const MAX_SETTLING_TIME: Duration = Duration::from_secs(600);
+const MAX_STARTUP_TIME: Duration = Duration::from_secs(600);
 
 /// The queue of a link may hold two messages of the maximum size, plus this many bytes.
 const SPARE_QUEUE_BYTES: usize = 64 << 20;
@@ -66,7 +69,6 @@ const FLUSH_TIME: Duration = Duration::from_secs(2);
 /// How long Zenoh has to notice that its writes fail, before its input ends too.
 const WRITE_FAILURE_TIME: Duration = Duration::from_millis(100);
 
-/// The peer, settings and shared state that a connection needs.
 pub(super) struct Setup<'a> {
     pub(super) peer: Peer,
     pub(super) options: &'a LinkOptions,
@@ -82,13 +84,12 @@ struct State<'a> {
     link: Option<Arc<Link>>,
     datagrams: Option<Datagrams>,
     meter: Meter,
-    /// Another connection could replace this one.
     has_alternative: bool,
     /// When the peer last declared something, or the handshake was done.
     last_declared: Instant,
     /// When a packet was last queued for the network stream.
     last_queued: Instant,
-    /// Whether the peer has declared anything. `None`: it is too early to tell.
+    /// Whether the peer has declared anything. `None`: not yet, but `ROUTE_TIMEOUT` has not passed.
     has_declared: Option<bool>,
     /// The peer has exceeded its quota of nodes and endpoints: when to connect again and count them from zero.
     recount_at: Option<Instant>,
@@ -100,15 +101,12 @@ struct Connection<'a> {
     state: Mutex<State<'a>>,
     queue: Arc<Mutex<Queue>>,
     queued: Notify,
-    /// A part of a batch has arrived, and Zenoh has got nothing since.
+    /// Part of a batch has arrived since Zenoh was last sent a batch or a keep-alive.
     is_receiving: AtomicBool,
     received: mpsc::Sender<Received>,
 }
 
-/// Carries batches until the link ends.
-///
-/// # Errors
-/// Why the handshake has failed.
+/// Carries batches until the link ends. Returns an error only if the handshake has failed.
 pub(super) async fn run(
     network: impl AsyncRead + AsyncWrite,
     mut local: UnixStream,
@@ -172,8 +170,8 @@ impl<'a> Connection<'a> {
 
     fn end(&self, reason: io::Error) -> io::Result<()> {
         let state = self.state.lock();
-        if state.handshake.predecessor.is_some() && !state.handshake.is_refused {
-            // A standby ends at the time limit of its handshake, and is then made again.
+        if state.handshake.active_link.is_some() && !state.handshake.is_refused {
+            // A standby normally ends by the time-out of its handshake, and is then reconnected. That is no error.
             return Ok(());
         }
         let Some(link) = &state.link else { return Err(state.handshake.closed.map_or(reason, closed)) };
@@ -220,7 +218,8 @@ impl<'a> Connection<'a> {
         // and endpoints. Its peers then see all tokens disappear with the link, and wait for the bridge to restart.
         let is_closing = *self.setup.links.is_closing.borrow();
         for packet in packets.into_iter().filter(|packet| !is_closing || packet.priority != Priority::Control) {
-            if !(packet.is_datagram && state.datagrams.as_mut().is_some_and(|udp| udp.send(&packet.batch))) {
+            let was_sent = packet.is_datagram && state.datagrams.as_mut().is_some_and(|udp| udp.send(&packet.batch));
+            if !was_sent {
                 self.push(state, packet);
             }
         }
@@ -241,15 +240,15 @@ impl<'a> Connection<'a> {
 
     /// Takes the batches for one write. Also returns whether bulk data (long messages) is left in the queue.
     fn dequeue(&self, pacer: &mut Pacer) -> (Vec<Batch>, bool) {
-        let full = |queue: &Queue| {
+        let count_full_priorities = |queue: &Queue| {
             let priorities = (0..Priority::NUM as u8).filter_map(|priority| Priority::try_from(priority).ok());
             priorities.filter(|priority| Links::is_full(queue.backlog(*priority))).count()
         };
         let (mut queue, mut batches, mut bytes) = (self.queue.lock(), Vec::new(), 0);
-        let before = full(&queue);
+        let before = count_full_priorities(&queue);
         let now = Instant::now();
         if queue.has_bulk() || pacer.in_flight() > 0 {
-            // Without the kernel's count, nothing holds bulk data back.
+            // If the kernel reports no count, all bytes count as acknowledged, and bulk data is not paced.
             let unacknowledged = self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged).unwrap_or(0);
             pacer.observe(now, unacknowledged, self.setup.peer.tcp().map_or(Duration::MAX, |tcp| tcp.round_trip));
         }
@@ -259,7 +258,7 @@ impl<'a> Connection<'a> {
             pacer.record_write(now, batch.bytes().len(), is_bulk);
             batches.push(batch);
         }
-        if full(&queue) < before {
+        if count_full_priorities(&queue) < before {
             (self.setup.links.wake)();
         }
         (batches, queue.has_bulk())
@@ -289,7 +288,7 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Returns whether the handshake is done.
+    /// Records that part of a batch has arrived. Returns whether the handshake is done.
     fn record_progress(&self) -> bool {
         let state = &mut *self.state.lock();
         if state.has_declared.is_none() {
@@ -314,25 +313,27 @@ impl<'a> Connection<'a> {
     }
 
     async fn deliver(&self, batch: &Batch, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> io::Result<()> {
-        let (batches, predecessor) = {
+        let (batches, active_link) = {
             let state = &mut *self.state.lock();
             let mut batches = Vec::from_iter(self.inspect(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
             // If the inspector has passed nothing on (it waits for more fragments, or has refused the messages), send
             // Zenoh a keep-alive instead, so that Zenoh does not time out on a working link.
-            batches.extend((batches.is_empty() && state.link.is_some()).then(Batch::keep_alive));
-            // The listening side answers the first step, from which the other side learns its session.
-            let knows_this_side = self.setup.peer.was_dialed || !state.handshake.cookie.is_empty();
-            (batches, state.handshake.predecessor.clone().filter(|_| knows_this_side))
+            if batches.is_empty() && state.link.is_some() {
+                batches.push(Batch::keep_alive());
+            }
+            // A listening standby must answer InitSyn before it waits, so that the dialer learns its session ID.
+            let may_wait = self.setup.peer.was_dialed || !state.handshake.cookie.is_empty();
+            (batches, if may_wait { state.handshake.active_link.clone() } else { None })
         };
-        if let Some(predecessor) = predecessor {
-            self.stand_by(predecessor).await?;
+        if let Some(active_link) = active_link {
+            self.stand_by(active_link).await?;
         }
         write_all(&mut *zenoh.lock().await, &batches).await.map_err(|_| because("Zenoh has closed it"))
     }
 
-    /// Waits until the link to the same session has ended, and takes its place.
-    async fn stand_by(&self, predecessor: Weak<Link>) -> io::Result<()> {
-        while predecessor.strong_count() > 0 {
+    /// Waits as a standby until the active link to the same session has ended, and then reserves that session.
+    async fn stand_by(&self, active_link: Weak<Link>) -> io::Result<()> {
+        while active_link.strong_count() > 0 {
             tokio::time::sleep(FAILOVER_TIMEOUT / 10).await;
         }
         if !self.state.lock().handshake.reserve(self.setup.links) {
@@ -362,8 +363,9 @@ impl<'a> Connection<'a> {
         match (direction, &state.link) {
             (Direction::In, Some(link)) if inspection.has_declaration => {
                 state.last_declared = Instant::now();
-                if state.has_declared.replace(true) != Some(true) {
-                    self.setup.links.record_silence(link.session, false);
+                if state.has_declared != Some(true) {
+                    state.has_declared = Some(true);
+                    self.setup.links.forget_undeclared(link.session);
                 }
             }
             (Direction::Out, Some(link)) if inspection.has_token && !link.is_routed.swap(true, Ordering::Relaxed) => {
@@ -372,14 +374,15 @@ impl<'a> Connection<'a> {
             }
             _ => {}
         }
-        if let Some(datagrams) = state.datagrams.as_mut().filter(|_| inspection.packets.iter().any(|it| it.is_feed)) {
-            datagrams.want();
+        match &mut state.datagrams {
+            Some(datagrams) if inspection.packets.iter().any(|packet| packet.is_feed) => datagrams.record_demand(),
+            _ => {}
         }
         for excess in inspection.excesses {
             // When a router beyond the peer disconnects, its nodes and endpoints are not withdrawn. So this link's
             // count of entities may be too high by now: connect again to count from zero.
             if excess == Excess::Entities && state.handshake.is_router() {
-                let wait = if state.inspector.keys.is_settled() { Duration::ZERO } else { MAX_SETTLING_TIME };
+                let wait = if state.inspector.keys.is_past_startup() { Duration::ZERO } else { MAX_STARTUP_TIME };
                 state.recount_at.get_or_insert(Instant::now() + wait);
             }
             self.setup.links.rejections.exceed(&self.setup.peer.name(), excess);
@@ -436,12 +439,16 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Ends the link if it is silent while a standby waits, or while a new connection would take another way. A Zenoh
-    /// router would refuse that connection until its own lease of the link has ended, so only a link to a bridge yields.
-    fn yield_to_alternative(&self, state: &mut State<'a>, link: &Arc<Link>) -> io::Result<()> {
+    /// Closes the link if it has an alternative and TCP has stalled. Only a link to a bridge fails over: a Zenoh router
+    /// would refuse the new connection until its own lease of the old link has expired.
+    fn check_failover(&self, state: &mut State<'a>, link: &Arc<Link>) -> io::Result<()> {
         let leads_to_bridge = !link.sites.lock().is_empty();
-        state.has_alternative = leads_to_bridge && (Arc::weak_count(link) > 0 || self.setup.peer.has_new_route());
-        let Some(tcp) = self.setup.peer.tcp().filter(|_| state.has_alternative) else { return Ok(()) };
+        let has_standby = Arc::weak_count(link) > 0;
+        state.has_alternative = leads_to_bridge && (has_standby || self.setup.peer.has_new_route());
+        let Some(tcp) = self.setup.peer.tcp() else { return Ok(()) };
+        if !state.has_alternative {
+            return Ok(());
+        }
         let silence = link.silence();
         if silence > FAILOVER_TIMEOUT + 2 * tcp.round_trip {
             let millis = silence.as_millis();
@@ -459,19 +466,19 @@ impl<'a> Connection<'a> {
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
         self.measure(state, &link, now);
-        self.yield_to_alternative(state, &link)?;
+        self.check_failover(state, &link)?;
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
         if now - state.last_queued > self.setup.options.timeout / 3 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
         let has_paused = now - state.last_declared > ROUTE_TIMEOUT;
-        let settling_time = if has_paused { MIN_SETTLING_TIME } else { MAX_SETTLING_TIME };
-        if now - self.begun > settling_time {
-            state.inspector.keys.settle();
+        let startup_time = if has_paused { MIN_STARTUP_TIME } else { MAX_STARTUP_TIME };
+        if now - self.begun > startup_time {
+            state.inspector.keys.end_startup();
         }
-        let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
-        if is_silent {
+        let declares_nothing = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
+        if declares_nothing {
             state.has_declared = Some(false);
         }
         let unrouted = &self.setup.links.unrouted;
@@ -481,7 +488,7 @@ impl<'a> Connection<'a> {
         } else if !link.is_routed.load(Ordering::Relaxed) && now - state.last_declared > longest_unrouted {
             unrouted.fetch_add(1, Ordering::Relaxed);
             Err(because("Zenoh has found no route through it, so the bridge connects again"))
-        } else if is_silent && self.setup.links.record_silence(link.session, true) {
+        } else if declares_nothing && self.setup.links.record_undeclared(link.session) {
             Err(because("it has declared nothing, so the bridge connects once more"))
         } else if state.recount_at.is_some_and(|at| at <= now) {
             Err(because("its entities have to be counted again, so the bridge connects again"))

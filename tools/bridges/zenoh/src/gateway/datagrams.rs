@@ -22,8 +22,7 @@ use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 
-/// The most bytes of a batch in one datagram. Such a datagram fits the least MTU of IPv6. Many networks drop IP
-/// fragments.
+/// The most bytes of a batch in one datagram. It fits the minimum MTU of IPv6, since many networks drop IP fragments.
 const PIECE: usize = 1180;
 
 /// The flags of a datagram. `RECEIVES`: its sender has recently received a datagram from the peer. `FIRST`, `LAST`: the
@@ -32,7 +31,6 @@ const RECEIVES: u8 = 1;
 const FIRST: u8 = 2;
 const LAST: u8 = 4;
 
-/// The size of the header before the encrypted part.
 const HEADER: usize = 16;
 
 /// At most this many received datagrams of one link wait to be passed to Zenoh.
@@ -59,7 +57,7 @@ impl Port {
     /// Binds the UDP port. `None`: the address cannot be used, and its links use only TCP.
     pub(super) async fn bind(address: SocketAddr) -> Option<Arc<Self>> {
         let socket = UdpSocket::bind(address).await.ok()?;
-        // Linux grants what its limit allows. With smaller buffers, more datagrams are lost.
+        // Linux caps these sizes at its own limit. With smaller buffers, more datagrams are lost.
         let _ = SockRef::from(&socket).set_send_buffer_size(SOCKET_BUFFER);
         let _ = SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER);
         Some(Arc::new(Self { socket, links: Mutex::default() }))
@@ -88,7 +86,7 @@ pub(super) struct Datagrams {
     opening: LessSafeKey,
     /// The peer's UDP address. The listening side learns the port from the first datagram.
     peer: SocketAddr,
-    has_connected: bool,
+    is_dialer: bool,
     sent: u64,
     received: u64,
     /// The pieces of a batch so far. `None`: one of them is missing.
@@ -113,19 +111,18 @@ fn nonce(counter: u64) -> Nonce {
 }
 
 impl Datagrams {
-    /// `peer`: the other end of the stream. `has_connected`: this side has opened the stream.
+    /// `peer`: the other end of the stream. `is_dialer`: this side has opened the stream.
     pub(super) fn new(
         port: Arc<Port>,
         secret: &[u8],
-        (peer, has_connected): (SocketAddr, bool),
+        (peer, is_dialer): (SocketAddr, bool),
         received: mpsc::Sender<Received>,
     ) -> Option<Self> {
         let derive = |purpose: &[u8]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), purpose);
-        let key = |from_connector: bool| {
-            UnboundKey::new(&CHACHA20_POLY1305, derive(&[from_connector.into()]).as_ref()).ok().map(LessSafeKey::new)
+        let key = |from_dialer: bool| {
+            UnboundKey::new(&CHACHA20_POLY1305, derive(&[from_dialer.into()]).as_ref()).ok().map(LessSafeKey::new)
         };
-        let (link, sealing, opening) =
-            (*derive(b"link").as_ref().first_chunk()?, key(has_connected)?, key(!has_connected)?);
+        let (link, sealing, opening) = (*derive(b"link").as_ref().first_chunk()?, key(is_dialer)?, key(!is_dialer)?);
         port.links.lock().insert(link, received);
         Some(Self {
             port,
@@ -133,7 +130,7 @@ impl Datagrams {
             sealing,
             opening,
             peer,
-            has_connected,
+            is_dialer,
             sent: 0,
             received: 0,
             pieces: None,
@@ -145,13 +142,11 @@ impl Datagrams {
         })
     }
 
-    /// The two ends of the queue through which a port hands datagrams to one link.
     pub(super) fn channel() -> (mpsc::Sender<Received>, mpsc::Receiver<Received>) {
         mpsc::channel(MAX_WAITING)
     }
 
-    /// Records that the link has a message that could be a datagram.
-    pub(super) fn want(&mut self) {
+    pub(super) fn record_demand(&mut self) {
         self.wanted = Some(Instant::now());
     }
 
@@ -159,8 +154,8 @@ impl Datagrams {
         is_recent(self.confirmed, RECEIVE_TIMEOUT)
     }
 
-    /// Sends a batch as datagrams if they have ever arrived. Returns false if it has to go over TCP too: a long silence
-    /// may be a dropout or a firewall. Zenoh discards the second copy.
+    /// Sends a batch as datagrams, provided that UDP has ever worked on this link. Returns false if the batch must also
+    /// go over TCP, because the peer has not confirmed a datagram recently. Zenoh discards the second copy.
     pub(super) fn send(&mut self, batch: &Batch) -> bool {
         let last = batch.content().len().saturating_sub(1) / PIECE;
         if self.has_worked {
@@ -173,7 +168,7 @@ impl Datagrams {
 
     /// Sends probes to find out whether datagrams arrive, as long as the link has messages that could use them.
     pub(super) fn probe(&mut self) {
-        let knows_port = self.has_connected || self.last_received.is_some();
+        let knows_port = self.is_dialer || self.last_received.is_some();
         if knows_port && is_recent(self.wanted, 2 * RECEIVE_TIMEOUT) && !is_recent(self.last_sent, PROBE_INTERVAL) {
             self.seal_and_send(0, &[]);
         }
@@ -195,16 +190,19 @@ impl Datagrams {
     /// is out of order or forged.
     pub(super) fn open(&mut self, (from, mut bytes): Received) -> Option<Batch> {
         let (header, sealed) = bytes.split_first_chunk_mut::<HEADER>()?;
-        let counter = Some(u64::from_le_bytes(*header.last_chunk()?)).filter(|counter| *counter > self.received)?;
+        let counter = u64::from_le_bytes(*header.last_chunk()?);
+        if counter <= self.received {
+            return None;
+        }
         let (flags, content) = self.opening.open_in_place(nonce(counter), Aad::empty(), sealed).ok()?.split_first()?;
-        if !self.has_connected {
-            // Only the port may change, so that a forged sender address cannot redirect the datagrams to another
-            // computer.
+        if !self.is_dialer {
+            // Only the port may change, so that a forged address cannot redirect the datagrams to another computer.
             self.peer = Some(from).filter(|from| from.ip() == self.peer.ip())?;
         }
-        let is_next = std::mem::replace(&mut self.received, counter) == counter - 1;
+        let is_next = self.received == counter - 1;
+        self.received = counter;
         self.last_received = Some(Instant::now());
-        self.confirmed = self.last_received.filter(|_| flags & RECEIVES != 0);
+        self.confirmed = if flags & RECEIVES != 0 { self.last_received } else { None };
         self.has_worked |= self.confirmed.is_some();
         let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() < WHOLE_BATCH);
         let mut pieces = if flags & FIRST == 0 { earlier? } else { Vec::new() };
@@ -238,8 +236,8 @@ mod tests {
         let bind = || Port::bind(([127, 0, 0, 1], 0).into());
         let (near, far) = (bind().await.expect("loopback"), bind().await.expect("loopback"));
         let address = far.socket.local_addr().expect("it is bound");
-        let end = |port: &Arc<Port>, has_connected| {
-            Datagrams::new(port.clone(), b"secret", (address, has_connected), Datagrams::channel().0).expect("keys")
+        let end = |port: &Arc<Port>, is_dialer| {
+            Datagrams::new(port.clone(), b"secret", (address, is_dialer), Datagrams::channel().0).expect("keys")
         };
         let (mut sender, mut receiver, batch) = (end(&near, true), end(&far, false), Batch::of([&[7; 3000][..]]));
         assert!(!sender.send(&batch), "it is not known yet that datagrams arrive");

@@ -4,7 +4,6 @@ use std::io::{Error, ErrorKind};
 use tokio_rustls::rustls::{self, AlertDescription as Alert, CertificateError as Certificate};
 use zenoh_protocol::transport::close::reason;
 
-/// An I/O error with this message.
 pub(super) fn because(words: impl Into<String>) -> Error {
     Error::other(words.into())
 }

@@ -1,11 +1,10 @@
-//! Follows Zenoh's handshake on one link.
+//! Tracks Zenoh's handshake on one connection, and allows only one link to each remote Zenoh session.
 //!
-//! Zenoh abbreviates keys by numbers. With two links to the same remote session, a number declared on one link would be
-//! used on both. The gateway tracks the keys of each link separately. So the gateway lets only one link to a session
-//! through.
+//! Zenoh abbreviates keys by numbers. With two links to the same session, a number declared on one link would be used
+//! on both, but the gateway tracks the keys of each link separately.
 //!
-//! A second connection between other addresses, such as Wi-Fi beside a cable, is a standby. It waits in the middle of
-//! its handshake, when both sides know each other's sessions, until the link has ended.
+//! A second connection between other addresses, such as Wi-Fi in addition to a cable, becomes a standby: it pauses its
+//! handshake once both sides know each other's session IDs, until the active link has ended.
 
 use super::links::{Link, Links, Reservation};
 use shoal_bridge_core::rule::Direction;
@@ -17,7 +16,7 @@ use zenoh_protocol::transport::{InitAck, InitSyn, TransportBody};
 #[derive(Default)]
 pub(super) struct Handshake<'a> {
     /// The link for which this connection is the standby.
-    pub(super) predecessor: Option<Weak<Link>>,
+    pub(super) active_link: Option<Weak<Link>>,
     /// The Zenoh session at the other end.
     pub(super) remote: Option<(ZenohIdProto, WhatAmI)>,
     /// Zenoh's random token for this handshake.
@@ -27,7 +26,7 @@ pub(super) struct Handshake<'a> {
     /// The gateway itself has refused the connection.
     pub(super) is_refused: bool,
     pub(super) is_done: bool,
-    /// The size of the numbers of frames and fragments.
+    /// The width of the sequence numbers of frames and fragments.
     pub(super) resolution: Option<Bits>,
     reservation: Option<Reservation<'a>>,
 }
@@ -39,7 +38,7 @@ impl<'a> Handshake<'a> {
 
     /// Reserves the remote session. Returns false if another connection has it.
     pub(super) fn reserve(&mut self, links: &'a Links) -> bool {
-        self.predecessor = None;
+        self.active_link = None;
         self.reservation = self.remote.and_then(|(session, _)| links.reserve(session.into()));
         self.reservation.is_some()
     }
@@ -65,16 +64,16 @@ impl<'a> Handshake<'a> {
             {
                 self.remote = Some((zid, whatami));
                 let other = links.all().into_iter().find(|it| it.session == zid.into() && may_replace(it));
-                self.predecessor = other.as_ref().map(Arc::downgrade);
+                self.active_link = other.as_ref().map(Arc::downgrade);
                 if has_rules && !ext_patch.has_fragmentation_markers() {
                     self.closed = Some(reason::UNSUPPORTED);
-                } else if self.predecessor.is_none() && !self.reserve(links) {
+                } else if self.active_link.is_none() && !self.reserve(links) {
                     self.closed = Some(reason::MAX_LINKS);
                 }
                 self.is_refused = self.closed.is_some();
             }
             TransportBody::OpenSyn(open) => self.cookie = open.cookie.to_vec(),
-            TransportBody::OpenAck(_) => self.is_done = !self.is_refused && self.predecessor.is_none(),
+            TransportBody::OpenAck(_) => self.is_done = !self.is_refused && self.active_link.is_none(),
             TransportBody::Close(close) => _ = self.closed.get_or_insert(close.reason),
             _ => {}
         }

@@ -1,5 +1,5 @@
-//! Checks each Zenoh message of one link against the quotas and the allow and deny rules, and decides how it may be
-//! queued.
+//! Checks each Zenoh message of one link against the quotas and the allow and deny rules. What passes becomes packets
+//! for the send queue, each marked with its priority and with whether it may be dropped or sent over UDP.
 
 use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
 use super::keys::Keys;
@@ -56,7 +56,7 @@ enum Handling {
     Dropped,
 }
 
-/// A message of which some fragments have come.
+/// A message of which only some fragments have arrived.
 struct Unfinished {
     handling: Handling,
     head: Option<Head>,
@@ -70,6 +70,7 @@ pub(super) struct Inspector {
     pub(super) keys: Keys,
     longest: usize,
     filter: Option<Filter>,
+    /// By Zenoh channel: the direction, the priority, and whether it is reliable.
     unfinished: HashMap<(Direction, Priority, bool), Unfinished>,
 }
 
@@ -98,15 +99,16 @@ impl Inspector {
                     }
                     let (priority, loss) = (header.ext_qos.priority(), Loss::of_whole(is_droppable));
                     let is_datagram = is_feed && header.reliability == Reliability::BestEffort;
-                    let packet = || Packet { batch: batch.select(&kept), priority, loss, is_feed, is_datagram };
-                    out.packets.extend((kept.len() > 1).then(packet));
+                    // The first piece is only the frame's header.
+                    if kept.len() > 1 {
+                        out.packets.push(Packet { batch: batch.select(&kept), priority, loss, is_feed, is_datagram });
+                    }
                 }
                 Part::Other(TransportBody::Fragment(fragment), at) => {
                     self.fragment(direction, fragment, batch.select(&[batch.piece(at)]), &mut out);
                 }
                 Part::Other(step, at) => {
-                    // The close message gets the lowest priority, so that it cannot overtake the session's last
-                    // messages.
+                    // The close message gets the lowest priority, so that it cannot overtake the last messages.
                     let is_end = matches!(step, TransportBody::Close(_));
                     let priority = if is_end { Priority::Background } else { Priority::Control };
                     out.packets.push(Packet::plain(batch.select(&[batch.piece(at)]), priority));
@@ -120,15 +122,16 @@ impl Inspector {
     fn fragment(&mut self, direction: Direction, fragment: Fragment, batch: Batch, out: &mut Inspection) {
         let priority = fragment.ext_qos.priority();
         let channel = (direction, priority, fragment.reliability == Reliability::Reliable);
-        let follows = |known: &Unfinished| fragment.sn == known.last.wrapping_add(1) || fragment.sn == 0;
-        let known = self.unfinished.remove(&channel).filter(|known| fragment.ext_first.is_none() && follows(known));
-        let is_first = known.is_none();
+        let follows = |partial: &Unfinished| fragment.sn == partial.last.wrapping_add(1) || fragment.sn == 0;
+        let partial =
+            self.unfinished.remove(&channel).filter(|partial| fragment.ext_first.is_none() && follows(partial));
+        let is_first = partial.is_none();
         let may_be_datagram = priority == Priority::RealTime && fragment.reliability == Reliability::BestEffort;
         if is_first && may_be_datagram && fragment.ext_first.is_none() {
             // An earlier fragment was lost.
             return;
         }
-        let mut message = known.unwrap_or_else(|| self.begin(direction, &fragment, out));
+        let mut message = partial.unwrap_or_else(|| self.begin(direction, &fragment, out));
         message.bytes += batch.bytes().len();
         message.last = fragment.sn;
         if direction == Direction::In && message.bytes > self.longest && !matches!(message.handling, Handling::Dropped)
@@ -147,7 +150,7 @@ impl Inspector {
             Handling::Waits(batches, bytes) => {
                 batches.push(batch);
                 bytes.push_zslice(fragment.payload);
-                let whole = (!fragment.more).then(|| assemble(bytes, fragment.reliability)).flatten();
+                let whole = if fragment.more { None } else { assemble(bytes, fragment.reliability) };
                 if let Some(is_feed) = whole.and_then(|whole| self.admit(direction, &whole, out)) {
                     out.packets
                         .extend(batches.drain(..).enumerate().map(|(at, batch)| packet(batch, at == 0, is_feed)));
@@ -164,9 +167,9 @@ impl Inspector {
         }
     }
 
-    /// What takes the place of a long message that has not passed. A frame of a feed that is too long passes without its
-    /// payload. Its receiver then counts the messages as dropped, and does not ask for them again and again. A
-    /// reply that is too long becomes an error reply, for the same reason.
+    /// Encodes a replacement for a fragmented message that was refused. A query becomes one that nobody answers. A
+    /// feed's frame that is too long passes without its payload, so that the receiver counts the messages as dropped
+    /// instead of requesting them forever. For the same reason, a reply that is too long becomes an error reply.
     fn substitute(
         &mut self,
         direction: Direction,
@@ -193,10 +196,10 @@ impl Inspector {
     /// reply has to be checked, so its fragments need not be held.
     fn begin(&self, direction: Direction, first: &Fragment, out: &mut Inspection) -> Unfinished {
         let head = Head::of(&first.payload);
-        let handling = match head.as_ref().filter(|_| !self.has_rules()) {
-            Some(head) => checked(&self.keys, direction, &head.key, out)
+        let handling = match &head {
+            Some(head) if !self.has_rules() => resolve_key(&self.keys, direction, &head.key, out)
                 .map_or(Handling::Dropped, |key| Handling::Passes { is_feed: is_address(&key) }),
-            None => Handling::Waits(Vec::new(), ZBuf::empty()),
+            _ => Handling::Waits(Vec::new(), ZBuf::empty()),
         };
         Unfinished { handling, head, first: first.payload.clone(), bytes: 0, last: 0 }
     }
@@ -208,7 +211,7 @@ impl Inspector {
     /// Checks a message, and returns whether it is a frame of a feed. `None`: the message does not pass.
     fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Inspection) -> Option<bool> {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
-        let key = checked(&self.keys, direction, key, out)?;
+        let key = resolve_key(&self.keys, direction, key, out)?;
         if let Some(filter) = &mut self.filter {
             if subject_of(&message.body, &key).is_some_and(|subject| !filter(direction, subject)) {
                 return None;
@@ -223,6 +226,7 @@ impl Inspector {
         }
     }
 
+    /// Counts a declaration or interest against the quotas. Returns like `admit`, so never `Some(true)`.
     fn count(&mut self, direction: Direction, body: &NetworkBody, key: &str, out: &mut Inspection) -> Option<bool> {
         let verdict = match (body, direction) {
             (NetworkBody::Declare(declare), _) => {
@@ -231,7 +235,7 @@ impl Inspector {
                 self.keys.record(direction, &declare.body, key)
             }
             (NetworkBody::Interest(interest), Direction::In) if interest.mode != InterestMode::Current => {
-                self.keys.count_interest(interest.mode != InterestMode::Final)
+                self.keys.record_interest(interest.mode != InterestMode::Final)
             }
             _ => Ok(()),
         };
@@ -240,7 +244,7 @@ impl Inspector {
 }
 
 /// Expands a key that is abbreviated by a number. `None`: the number is unknown, or the peer's key exceeds the limits.
-fn checked<'a>(
+fn resolve_key<'a>(
     keys: &'a Keys,
     direction: Direction,
     key: &'a WireExpr<'_>,

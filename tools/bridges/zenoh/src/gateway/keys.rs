@@ -1,7 +1,7 @@
-//! What the two sides of one link have declared, and whether the peer stays within its quotas.
+//! Tracks what the two sides of one link have declared in Zenoh, and checks the peer against its quotas.
 //!
-//! Zenoh gives each key a number of 16 bits on each link, and frees neither the number nor the key before the link
-//! ends. So the gateway connects again when a link has far more keys than it began with.
+//! Zenoh gives each key a 16-bit number on each link, and frees neither before the link ends. So the gateway reconnects
+//! when a link has far more keys than at the end of its startup, when both sides had made their initial declarations.
 
 use crate::format::frame::{is_address, parse_bridge_token, Site};
 use crate::format::token::is_token;
@@ -30,10 +30,12 @@ const MAX_SITES: usize = 1 << 16;
 /// A link has too many keys at twice its initial number, plus this many.
 const MAX_EXTRA_KEYS: usize = 20_000;
 
-/// Three limits for the keys of a link, because Zenoh hangs when it runs out of key numbers. At the first, the gateway
-/// connects again, unless the link started with more keys. At the second, the peer's new keys are refused. At the
-/// third, the link is closed.
-const NUMBERS: [usize; 3] = [60_000, 63_000, 65_000];
+/// Zenoh hangs when it runs out of key numbers. At this many keys the gateway reconnects, unless it began with more.
+const RECONNECT_AT_KEYS: usize = 60_000;
+/// At this many keys, the peer's new keys are refused.
+const REFUSE_AT_KEYS: usize = 63_000;
+/// Beyond this many keys, the link is always closed.
+const CLOSE_AT_KEYS: usize = 65_000;
 
 /// The declarations of one link.
 pub(super) struct Keys {
@@ -47,8 +49,8 @@ pub(super) struct Keys {
     pub(super) sites: Arc<Mutex<HashSet<Site>>>,
     /// The number of the peer's other declarations that it has not withdrawn.
     others: usize,
-    /// How many keys were declared when both sides had made their initial declarations. `None` until then.
-    settled: Option<usize>,
+    /// How many keys were declared at the end of the startup. `None` until then.
+    initial_keys: Option<usize>,
     /// An entity was refused.
     was_full: bool,
 }
@@ -70,12 +72,12 @@ impl Keys {
             entities: HashSet::new(),
             sites: Arc::default(),
             others: 0,
-            settled: None,
+            initial_keys: None,
             was_full: false,
         }
     }
 
-    /// The whole key of a message that goes this way. `None`: it refers to a key that was refused, or never declared.
+    /// Expands an abbreviated key. `None`: its number refers to a key that was refused, or never declared.
     pub(super) fn resolve<'a>(&'a self, direction: Direction, key: &'a WireExpr<'_>) -> Option<Cow<'a, str>> {
         if key.scope == 0 {
             return Some(Cow::Borrowed(&key.suffix));
@@ -88,9 +90,10 @@ impl Keys {
     /// Checks a key that comes from the peer.
     pub(super) fn check(&self, key: &str) -> Result<(), Excess> {
         let count = |wanted| key.bytes().filter(|byte| *byte == wanted).count();
-        (key.len() <= self.quotas.name && count(b'/') < MAX_PARTS && count(b'*') <= MAX_WILDCARDS)
-            .then_some(())
-            .ok_or(Excess::Name)
+        if key.len() > self.quotas.name || count(b'/') >= MAX_PARTS || count(b'*') > MAX_WILDCARDS {
+            return Err(Excess::Name);
+        }
+        Ok(())
     }
 
     /// Counts a declaration that is about to pass. `key`: its whole key.
@@ -112,18 +115,19 @@ impl Keys {
 
     /// Counts an interest (the peer's request to be sent declarations) as one declaration, because Zenoh stores it.
     /// With `is_kept` false, counts the end of an interest.
-    pub(super) fn count_interest(&mut self, is_kept: bool) -> Result<(), Excess> {
+    pub(super) fn record_interest(&mut self, is_kept: bool) -> Result<(), Excess> {
         let most = self.max_others();
-        step(&mut self.others, is_kept, most)
+        adjust_count(&mut self.others, is_kept, most)
     }
 
     fn max_others(&self) -> usize {
-        self.quotas.entities.saturating_mul(DECLARATIONS_OF_AN_ENTITY).saturating_add(NUMBERS[0])
+        self.quotas.entities.saturating_mul(DECLARATIONS_OF_AN_ENTITY).saturating_add(RECONNECT_AT_KEYS)
     }
 
     fn count(&mut self, declaration: &DeclareBody, key: &str) -> Result<(), Excess> {
         use DeclareBody::*;
-        let (is_full, others) = (self.entities.len() >= self.quotas.entities, self.max_others());
+        let is_full = self.entities.len() >= self.quotas.entities;
+        let limit = self.max_others();
         match declaration {
             DeclareToken(token) if is_token(key) => {
                 let fits = !is_full || self.entities.contains(&identity(token.id, key));
@@ -136,14 +140,16 @@ impl Keys {
             }
             UndeclareToken(token) if self.entities.remove(&identity(token.id, key)) || is_token(key) => Ok(()),
             // Refuse the key of a token that will be refused itself, and any key once key numbers are running out.
-            DeclareKeyExpr(_) if is_full && is_token(key) || self.declared.len() >= NUMBERS[1] => {
+            DeclareKeyExpr(_) if (is_full && is_token(key)) || self.declared.len() >= REFUSE_AT_KEYS => {
                 self.was_full |= is_full;
                 Err(Excess::Entities)
             }
-            DeclareToken(_) => self.record_site(key).and_then(|()| step(&mut self.others, true, others)),
-            DeclareKeyExpr(_) | DeclareSubscriber(_) | DeclareQueryable(_) => step(&mut self.others, true, others),
+            DeclareToken(_) => self.record_site(key).and_then(|()| adjust_count(&mut self.others, true, limit)),
+            DeclareKeyExpr(_) | DeclareSubscriber(_) | DeclareQueryable(_) => {
+                adjust_count(&mut self.others, true, limit)
+            }
             UndeclareKeyExpr(_) | UndeclareSubscriber(_) | UndeclareQueryable(_) | UndeclareToken(_) => {
-                step(&mut self.others, false, others)
+                adjust_count(&mut self.others, false, limit)
             }
             DeclareFinal(_) => Ok(()),
         }
@@ -161,18 +167,18 @@ impl Keys {
     }
 
     /// Records that the initial declarations of both sides are complete. Only the first call has an effect.
-    pub(super) fn settle(&mut self) {
-        self.settled.get_or_insert(self.declared.len());
+    pub(super) fn end_startup(&mut self) {
+        self.initial_keys.get_or_insert(self.declared.len());
     }
 
-    pub(super) fn is_settled(&self) -> bool {
-        self.settled.is_some()
+    pub(super) fn is_past_startup(&self) -> bool {
+        self.initial_keys.is_some()
     }
 
     /// Whether Zenoh probably keeps many keys for this link that are no longer used.
     pub(super) fn has_too_many_keys(&self) -> bool {
-        let most = |first: usize| (2 * first + MAX_EXTRA_KEYS).min(NUMBERS[0].max(first + MAX_EXTRA_KEYS / 20));
-        self.declared.len() > self.settled.map_or(usize::MAX, most).min(NUMBERS[2])
+        let most = |first: usize| (2 * first + MAX_EXTRA_KEYS).min(RECONNECT_AT_KEYS.max(first + MAX_EXTRA_KEYS / 20));
+        self.declared.len() > self.initial_keys.map_or(usize::MAX, most).min(CLOSE_AT_KEYS)
     }
 
     /// Whether entities were refused, and at most half of the quota is in use now.
@@ -181,7 +187,7 @@ impl Keys {
     }
 }
 
-fn step(count: &mut usize, is_up: bool, most: usize) -> Result<(), Excess> {
+fn adjust_count(count: &mut usize, is_up: bool, most: usize) -> Result<(), Excess> {
     if !is_up {
         *count = count.saturating_sub(1);
     } else if *count >= most {
@@ -248,7 +254,7 @@ mod tests {
             let is_over_limit = |id: &u16| {
                 keys.record(Direction::Out, &key(*id), "k").expect("the own side has no quota");
                 if *id == first {
-                    keys.settle();
+                    keys.end_startup();
                 }
                 keys.has_too_many_keys()
             };

@@ -1,4 +1,5 @@
-//! What the rest of the bridge knows of its links. A link's backlog is the bytes in its send queue.
+//! The state of the open links, which the gateway shares with the rest of the bridge, and the warnings about them. In
+//! this file, a link's backlog is the bytes in its send queue.
 
 use super::queue::Queue;
 use super::tcp::Reading;
@@ -23,14 +24,13 @@ pub(super) const FULL_BYTES: usize = 128 << 10;
 /// At most this many different warnings are logged.
 const MAX_WARNINGS: usize = 256;
 
-/// At most this many silent routers are remembered. A Zenoh router is silent if it sent no declaration (of a key,
-/// subscriber, queryable or token) on its last link.
-const MAX_SILENT_ROUTERS: usize = 256;
+/// At most this many routers are remembered for having sent no Zenoh declaration on their last link.
+const MAX_UNDECLARED_ROUTERS: usize = 256;
 
 /// The IP addresses of this side and of the peer.
 pub(super) type Addresses = (Option<IpAddr>, IpAddr);
 
-/// A connection whose handshake is done. Only the connections that wait to replace it have weak references to it.
+/// A connection whose handshake is done. Only standby connections, which wait to replace it, hold weak references.
 pub(crate) struct Link {
     /// The other end, such as `tcp/192.168.1.5:7447`.
     pub(crate) address: String,
@@ -42,6 +42,7 @@ pub(crate) struct Link {
     /// Zenoh has a route through this link. It computes the routes to a router a moment after the handshake.
     pub(super) is_routed: AtomicBool,
     pub(super) state: Mutex<LinkState>,
+    /// The latest measurement of TCP's throughput and round trip.
     pub(super) reading: Mutex<Option<Reading>>,
     pub(super) silence: Mutex<Duration>,
     pub(super) queue: Arc<Mutex<Queue>>,
@@ -64,7 +65,7 @@ impl Link {
         *self.reading.lock()
     }
 
-    /// For how long the peer has not answered what this side has sent.
+    /// How long the peer has left TCP data unacknowledged.
     pub(crate) fn silence(&self) -> Duration {
         *self.silence.lock()
     }
@@ -78,10 +79,10 @@ struct State {
     open: Vec<Arc<Link>>,
     sessions: HashSet<ZenohId>,
     /// The routers that declared nothing on their last link.
-    silent: HashSet<ZenohId>,
+    undeclared: HashSet<ZenohId>,
     lost: Option<Instant>,
     warnings: HashSet<String>,
-    /// Why peers stay out now, by the address or the token that this is about.
+    /// Why peers cannot join at present, by the address or token concerned.
     obstacles: BTreeMap<String, String>,
     refusals: Vec<Weak<Refusals>>,
 }
@@ -131,9 +132,9 @@ impl Links {
         self.all().into_iter().find(|link| link.sites.lock().contains(&site))
     }
 
-    /// The sum of `counts` over all sites behind the link to `site`. If several links lead there, the least sum. If
-    /// none does, the count of that site.
-    pub(crate) fn sum_behind(&self, site: Site, counts: &HashMap<Site, usize>) -> usize {
+    /// Sums `counts` over all sites that are reached through the same link as `site`. With several such links, returns
+    /// the smallest sum; with none, the count of `site` alone.
+    pub(crate) fn sum_over_link(&self, site: Site, counts: &HashMap<Site, usize>) -> usize {
         let sum = |link: &Arc<Link>| {
             let sites = link.sites.lock();
             let behind = counts.iter().filter(|(other, _)| sites.contains(other));
@@ -174,7 +175,8 @@ impl Links {
     pub(crate) fn backlogs(&self, priority: Priority) -> (usize, usize) {
         let state = self.state.lock();
         let backlogs = state.open.iter().map(|link| link.queue.lock().backlog(priority.into()));
-        backlogs.map(|bytes| (bytes, bytes)).reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))).unwrap_or_default()
+        let ranges = backlogs.map(|bytes| (bytes, bytes));
+        ranges.reduce(|(min, max), (bytes, _)| (min.min(bytes), max.max(bytes))).unwrap_or_default()
     }
 
     /// Whether a backlog makes a link full. The bridge's main loop is woken when the link has room again.
@@ -201,18 +203,17 @@ impl Links {
         is_new.then(|| Reservation(self, session))
     }
 
-    /// Records whether a router is silent on its link. With `is_silent`, returns true if the router is newly recorded:
-    /// it was not silent on its previous link, and fewer than `MAX_SILENT_ROUTERS` routers were recorded.
-    pub(super) fn record_silence(&self, session: ZenohId, is_silent: bool) -> bool {
-        let silent = &mut self.state.lock().silent;
-        if is_silent {
-            silent.len() < MAX_SILENT_ROUTERS && silent.insert(session)
-        } else {
-            !silent.remove(&session)
-        }
+    /// Records that a router has declared nothing on its link. Returns false if that was known, or the set is full.
+    pub(super) fn record_undeclared(&self, session: ZenohId) -> bool {
+        let undeclared = &mut self.state.lock().undeclared;
+        undeclared.len() < MAX_UNDECLARED_ROUTERS && undeclared.insert(session)
     }
 
-    /// Logs why peers stay out, and keeps that for the status until it is removed.
+    pub(super) fn forget_undeclared(&self, session: ZenohId) {
+        self.state.lock().undeclared.remove(&session);
+    }
+
+    /// Logs why a peer cannot join, and shows that in the status until `remove_obstacle` is called.
     pub(crate) fn set_obstacle(&self, key: &impl ToString, text: String) {
         self.warn_once(text.clone());
         self.state.lock().obstacles.insert(key.to_string(), text);

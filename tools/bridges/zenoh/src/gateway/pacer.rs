@@ -6,8 +6,8 @@
 //! measurement interval, which is somewhat longer than a round trip. It shrinks when bulk data stays unacknowledged for
 //! a whole interval.
 //!
-//! The round trip is that of a batch with no bulk data ahead of it. So it includes the queue of another transfer, to
-//! which the bridge would otherwise leave the whole link.
+//! The round trip is measured on a batch with no bulk data ahead of it, so it includes queueing caused by other
+//! traffic. Otherwise the bridge would keep backing off, and a competing transfer would take the whole link.
 
 use super::batch::WHOLE_BATCH;
 use std::time::{Duration, Instant};
@@ -24,13 +24,12 @@ const PIECES_PER_WINDOW: u64 = 4;
 /// After this time with bulk data in flight, the link is left to drain once, to measure the round trip again.
 const DRAIN_PERIOD: Duration = Duration::from_secs(5);
 
-/// The kernel sends no event when bytes are acknowledged. So waiting bulk data polls at this interval, or at a longer
-/// one.
+/// The kernel sends no event when bytes are acknowledged, so waiting bulk data polls, with at least this interval.
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
 
 /// How far the stream had come at some time, in bytes from its start.
 #[derive(Clone, Copy)]
-struct Mark {
+struct StreamPosition {
     at: Instant,
     acknowledged: u64,
     end_of_bulk: u64,
@@ -38,21 +37,21 @@ struct Mark {
 
 pub(super) struct Pacer {
     written: u64,
-    /// Its time is that of the last progress.
-    latest: Mark,
-    interval_start: Mark,
+    /// The current position. `at` is when bytes were last acknowledged, or bulk data was written to an idle link.
+    latest: StreamPosition,
+    interval_start: StreamPosition,
     window: u64,
     round_trip: Duration,
     last_observed: Instant,
     /// When a batch was last written that had no bulk data ahead of it.
     last_drained: Instant,
-    /// Where that batch begins. `None`: its acknowledgement has been seen.
-    timed_batch: Option<u64>,
+    /// The offset of that batch, which measures the round trip. `None`: it has been acknowledged.
+    rtt_probe_offset: Option<u64>,
 }
 
 impl Pacer {
     pub(super) fn new(now: Instant) -> Self {
-        let start = Mark { at: now, acknowledged: 0, end_of_bulk: 0 };
+        let start = StreamPosition { at: now, acknowledged: 0, end_of_bulk: 0 };
         Self {
             written: 0,
             latest: start,
@@ -61,7 +60,7 @@ impl Pacer {
             round_trip: Duration::ZERO,
             last_observed: now,
             last_drained: now,
-            timed_batch: None,
+            rtt_probe_offset: None,
         }
     }
 
@@ -71,8 +70,8 @@ impl Pacer {
 
     /// The size of the next piece of bulk data. `None`: bulk data has to wait.
     pub(super) fn piece(&self, now: Instant) -> Option<usize> {
-        let has_room =
-            self.in_flight() == 0 || self.in_flight() < self.window && now - self.last_drained < DRAIN_PERIOD;
+        let must_drain = now - self.last_drained >= DRAIN_PERIOD;
+        let has_room = self.in_flight() == 0 || (self.in_flight() < self.window && !must_drain);
         has_room.then_some(WHOLE_BATCH.min((self.window / PIECES_PER_WINDOW) as usize))
     }
 
@@ -83,7 +82,7 @@ impl Pacer {
     /// Records a batch of `bytes` that is about to be written.
     pub(super) fn record_write(&mut self, now: Instant, bytes: usize, is_bulk: bool) {
         if is_bulk && self.in_flight() == 0 {
-            self.timed_batch = Some(self.written);
+            self.rtt_probe_offset = Some(self.written);
             self.last_drained = now;
             self.latest.at = now;
         }
@@ -93,27 +92,29 @@ impl Pacer {
         }
     }
 
-    /// Records that so many of the written bytes are unacknowledged now. TCP's own round trip corrects a measurement
-    /// that a dropout has spoiled.
+    /// Records how many written bytes are unacknowledged, and adjusts the window. TCP's own round trip caps the
+    /// measured one, which a dropout may have inflated.
     pub(super) fn observe(&mut self, now: Instant, unacknowledged: usize, round_trip_of_tcp: Duration) {
         let acknowledged = self.written.saturating_sub(unacknowledged as u64);
         if acknowledged > self.latest.acknowledged {
-            self.latest = Mark { at: now, acknowledged, ..self.latest };
+            self.latest = StreamPosition { at: now, acknowledged, ..self.latest };
         }
-        if self.timed_batch.take_if(|start| *start < acknowledged).is_some() {
-            // The acknowledgement has come between the last observation and this one.
+        if self.rtt_probe_offset.take_if(|start| *start < acknowledged).is_some() {
+            // The acknowledgement arrived between the last observation and this one, which bounds the round trip.
             self.round_trip = self.round_trip.clamp(self.last_observed - self.last_drained, now - self.last_drained);
         }
         self.last_observed = now;
         self.round_trip = self.round_trip.min(round_trip_of_tcp);
         if now < self.interval_end() {
+            // Grow to what the link has carried in this interval.
             self.window = self.window.max(self.latest.acknowledged - self.interval_start.acknowledged);
             return;
         }
         if acknowledged < self.interval_start.end_of_bulk {
+            // Shrink: bulk data from before this interval is still unacknowledged.
             self.window = MIN_WINDOW.max(self.window / 4 * 3);
         }
-        self.interval_start = Mark { at: now, ..self.latest };
+        self.interval_start = StreamPosition { at: now, ..self.latest };
     }
 
     /// The time until the next [observation](Self::observe). `has_more` means that bulk data waits for room.

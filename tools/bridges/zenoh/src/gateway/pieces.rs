@@ -11,11 +11,11 @@ use zenoh_protocol::core::{Bits, Reliability};
 use zenoh_protocol::transport::fragment::{self, FragmentHeader};
 use zenoh_protocol::transport::frame::FrameHeader;
 
-/// A piece has room for this many bytes of headers, which also covers a number that has become longer.
+/// The bytes of a piece that are reserved for its header, including a sequence number whose encoding has grown.
 const HEADERS: usize = 16;
 
-/// The mask of Zenoh's numbers for a resolution that the handshake has chosen. `None`: the resolution is not the usual
-/// one, and batches stay as they are.
+/// The mask at which Zenoh's sequence numbers wrap, for the width that the handshake has chosen. `None`: the width is
+/// unusual, and batches are not split.
 pub(super) fn mask_of(resolution: Bits) -> Option<u32> {
     (resolution == Bits::U32).then_some(u32::MAX >> 4)
 }
@@ -28,7 +28,6 @@ pub(super) struct Splitter {
     added_best_effort: u32,
 }
 
-/// The pieces of one batch.
 struct Pieces {
     done: Vec<Batch>,
     /// The number of the first piece.
@@ -83,8 +82,8 @@ impl Pieces {
                     continue;
                 }
                 let FrameHeader { reliability, sn, ext_qos } = header;
-                let (ext_qos, ext_first) =
-                    (fragment::ext::QoSType::new(ext_qos.priority()), Some(fragment::ext::First::new()));
+                let ext_qos = fragment::ext::QoSType::new(ext_qos.priority());
+                let ext_first = Some(fragment::ext::First::new());
                 self.add_fragments(
                     FragmentHeader { reliability, more: false, sn, ext_qos, ext_first, ext_drop: None },
                     &message,
@@ -124,9 +123,10 @@ impl Splitter {
             return vec![batch];
         }
         let mut pieces = Pieces { done: Vec::new(), first: sn.wrapping_add(*added), mask, size };
-        // A piece must not be longer than the longest batch that the peer accepts, which may be this one.
+        // This batch may already have the maximum size that the peer accepts. If the shifted sequence number needs more
+        // bytes, split the batch even though it fits `size`.
         let grows = varint_length(pieces.next_number()) > varint_length(sn);
-        if grows && rest.len() > 2 * HEADERS || rest.len() > size {
+        if (grows && rest.len() > 2 * HEADERS) || rest.len() > size {
             pieces.size = size.min(rest.len() - HEADERS);
         }
         match header {

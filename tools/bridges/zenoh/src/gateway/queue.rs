@@ -76,12 +76,11 @@ impl Level {
     /// Whether the next batch of this level, which has this priority, is bulk data.
     fn has_bulk(&self, priority: usize) -> bool {
         let is_bulk =
-            |packet: &Packet| priority > SERVICES || priority == SERVICES && packet.batch.bytes().len() > SHORT_CALL;
+            |packet: &Packet| priority > SERVICES || (priority == SERVICES && packet.batch.bytes().len() > SHORT_CALL);
         !self.pieces.is_empty() || self.packets.front().is_some_and(|(_, packet)| is_bulk(packet))
     }
 }
 
-/// The next batch for the network.
 pub(super) struct Popped {
     pub(super) batch: Batch,
     pub(super) is_bulk: bool,
@@ -93,7 +92,7 @@ pub(super) struct Queue {
     pub(super) bytes: usize,
     /// How many packets or long messages were dropped.
     pub(super) dropped: u64,
-    /// The mask of Zenoh's numbers on this link. `None`: packets cannot be split.
+    /// The mask at which Zenoh's sequence numbers wrap on this link. `None`: packets cannot be split.
     pub(super) number_mask: Option<u32>,
 }
 
@@ -135,9 +134,9 @@ impl Queue {
             let (_, Packet { batch, is_feed, .. }) = level.packets.pop_front()?;
             self.bytes -= batch.bytes().len();
             level.backlog -= if is_feed { 0 } else { batch.bytes().len() };
-            match self.number_mask.filter(|_| chosen >= SERVICES) {
-                Some(mask) => level.pieces.extend(level.splitter.split(batch, size, mask)),
-                None => level.pieces.push_back(batch),
+            match self.number_mask {
+                Some(mask) if chosen >= SERVICES => level.pieces.extend(level.splitter.split(batch, size, mask)),
+                _ => level.pieces.push_back(batch),
             }
         }
         let batch = level.pieces.pop_front()?;

@@ -35,7 +35,7 @@ const MIN_RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The pause doubles up to this time.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long one address may take to answer. TCP's own pauses between tries would grow far beyond that.
+/// The time-out of one connection attempt. Without it, TCP's back-off between its own retries would grow far longer.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long the bridge retries a port that is in use, because a bridge that was just killed may still hold it.
@@ -92,7 +92,7 @@ impl Gateway {
         let runtime = builder.worker_threads(2).thread_name("shoal-links").enable_all().build();
         let runtime = runtime.map_err(failed("cannot start a thread"))?;
         let listeners = options.listen.iter().map(|endpoint| {
-            runtime.block_on(first_bind(endpoint)).map_err(failed(format!("cannot listen on {endpoint}")))
+            runtime.block_on(bind_with_retry(endpoint)).map_err(failed(format!("cannot listen on {endpoint}")))
         });
         let listeners = listeners.collect::<Result<Vec<_>>>()?;
         let no_socket = || failed("cannot make a socket in TMPDIR or /dev/shm");
@@ -113,7 +113,7 @@ impl Gateway {
         Ok((Self { runtime: Some(runtime), shared, _handles: handles }, zenoh))
     }
 
-    /// Makes no new links, has Zenoh close, and waits for at most `longest` until its last messages are sent.
+    /// Stops making links, closes Zenoh, and waits for at most `longest` until Zenoh's last messages are sent.
     pub(crate) fn close(&mut self, longest: Duration, close_zenoh: impl FnOnce()) {
         self.shared.links.is_closing.send_replace(true);
         close_zenoh();
@@ -137,7 +137,7 @@ async fn bind(endpoint: &Address) -> io::Result<Option<TcpListener>> {
     }
 }
 
-async fn first_bind(endpoint: &Address) -> io::Result<Option<TcpListener>> {
+async fn bind_with_retry(endpoint: &Address) -> io::Result<Option<TcpListener>> {
     let begun = Instant::now();
     loop {
         match bind(endpoint).await {
@@ -173,12 +173,12 @@ impl Shared {
         socket.set_tcp_nodelay(true)?;
         // Some sandboxes lack these two socket options. They only lower the latency, so errors are ignored.
         let _ = socket.set_tcp_notsent_lowat(MAX_UNSENT_BYTES).and(socket.set_tcp_thin_linear_timeouts(true));
-        // The default takes each lost packet for congestion, and so uses only a part of a mobile link.
+        // The default algorithm treats each lost packet as congestion, and so uses only part of a mobile link.
         let _ = socket.set_tcp_congestion(b"bbr");
         Ok(())
     }
 
-    async fn carry(
+    async fn run_link(
         &self,
         network: impl AsyncRead + AsyncWrite,
         local: UnixStream,
@@ -244,11 +244,11 @@ impl Shared {
         let outcome = async {
             self.tune(&stream)?;
             let Some(files) = self.options.tls.as_ref().filter(|_| endpoint.is_tls) else {
-                return self.carry(stream, zenoh.connect().await?, peer(None), port).await;
+                return self.run_link(stream, zenoh.connect().await?, peer(None), port).await;
             };
             let (stream, tls_info) =
                 timeout(self.options.timeout, tls::accept(files, stream, peer_name.clone())).await??;
-            self.carry(stream, zenoh.connect().await?, peer(Some(tls_info)), port).await
+            self.run_link(stream, zenoh.connect().await?, peer(Some(tls_info)), port).await
         };
         if let Err(reason) = outcome.await {
             let name = peer_name.lock().take().map(|name: String| format!(" with the certificate of {name:.64}"));
@@ -262,7 +262,7 @@ impl Shared {
         loop {
             let dialed = async {
                 let Ok(Ok((zenoh, _))) = timeout(RECONNECT_TIMEOUT, local.accept()).await else { return None };
-                Some((zenoh, self.reach(&endpoint).await))
+                Some((zenoh, self.dial_with_retry(&endpoint).await))
             };
             let (zenoh, stream) = tokio::select! {
                 biased;
@@ -273,7 +273,7 @@ impl Shared {
                 },
             };
             self.links.remove_obstacle(&endpoint);
-            match self.carry_dialed(&endpoint, stream, zenoh).await {
+            match self.run_dialed_link(&endpoint, stream, zenoh).await {
                 Ok(()) => pause = MIN_RETRY_PAUSE,
                 Err(reason) => self.cannot_connect(&endpoint, &reason),
             }
@@ -290,7 +290,7 @@ impl Shared {
         self.links.set_obstacle(endpoint, text);
     }
 
-    async fn reach(&self, endpoint: &Address) -> TcpStream {
+    async fn dial_with_retry(&self, endpoint: &Address) -> TcpStream {
         let mut pause = MIN_RETRY_PAUSE;
         loop {
             let next_try = tokio::time::Instant::now() + pause;
@@ -303,7 +303,7 @@ impl Shared {
         }
     }
 
-    async fn carry_dialed(&self, endpoint: &Address, stream: TcpStream, zenoh: UnixStream) -> io::Result<()> {
+    async fn run_dialed_link(&self, endpoint: &Address, stream: TcpStream, zenoh: UnixStream) -> io::Result<()> {
         self.tune(&stream)?;
         let address = stream.peer_addr()?;
         let mut own = stream.local_addr()?;
@@ -317,14 +317,14 @@ impl Shared {
             tls_info,
             socket,
         };
-        let carry = async {
+        let run_link = async {
             let Some(files) = self.options.tls.as_ref().filter(|_| endpoint.is_tls) else {
-                return self.carry(stream, zenoh, peer(None), port.clone()).await;
+                return self.run_link(stream, zenoh, peer(None), port.clone()).await;
             };
             let (stream, tls_info) =
                 timeout(self.options.timeout, tls::connect(files, &endpoint.host, stream)).await??;
-            self.carry(stream, zenoh, peer(Some(tls_info)), port.clone()).await
+            self.run_link(stream, zenoh, peer(Some(tls_info)), port.clone()).await
         };
-        tokio::select! { outcome = carry => outcome, never = Port::serve(port.as_deref()) => match never {} }
+        tokio::select! { outcome = run_link => outcome, never = Port::serve(port.as_deref()) => match never {} }
     }
 }

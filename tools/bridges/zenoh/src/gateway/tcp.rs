@@ -1,4 +1,5 @@
-//! What the kernel knows of a link's TCP connection, and the limit on the pauses between its retransmissions.
+//! Reads the kernel's statistics of a link's TCP connection, measures its throughput, and caps its retransmission
+//! back-off.
 
 use std::fmt;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -47,7 +48,7 @@ pub(super) fn info(socket: &OwnedFd) -> Option<Info> {
     })
 }
 
-/// Keeps TCP from doubling its pauses beyond a second, or beyond four round trips. Linux before 6.15 refuses this.
+/// Caps TCP's retransmission time-out at one second or four round trips, whichever is longer. Needs Linux 6.15.
 #[allow(unsafe_code, reason = "no crate that the bridge uses has a safe form of this call")]
 pub(super) fn limit_pauses(socket: &OwnedFd, round_trip: Duration) {
     const TCP_RTO_MAX_MS: libc::c_int = 44;
@@ -73,12 +74,12 @@ pub(super) struct Meter {
     /// When the period began, and how many bytes had been acknowledged by then.
     start: Option<(Instant, u64)>,
     was_idle: bool,
-    /// Since when each check has found bytes that the peer has not acknowledged.
+    /// The time since which every check has found unacknowledged bytes.
     waiting_since: Option<Instant>,
 }
 
 impl Meter {
-    /// For how long the peer has owed an acknowledgement, at least.
+    /// A lower bound for how long the peer has left bytes unacknowledged.
     pub(super) fn silence(&mut self, now: Instant, tcp: Info, unacknowledged: usize) -> Duration {
         if unacknowledged == 0 {
             self.waiting_since = None;

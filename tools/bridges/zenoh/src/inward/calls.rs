@@ -1,4 +1,6 @@
 //! Forwards the requests of remote clients to local services, through a proxy of each client.
+//!
+//! The caller's bridge repeats a request until it gets a reply. `Executed` ensures that the service gets it only once.
 
 use super::executed::{Answer, Executed, Verdict};
 use crate::domain::Arrived;
@@ -21,7 +23,7 @@ use zenoh::{Session, Wait};
 /// A request that a local service has not answered yet.
 struct Pending {
     header: CallHeader,
-    /// The last query that has brought the request. The earlier ones have ended with their links.
+    /// The latest query that carried this request. Earlier queries ended when their links were lost.
     query: Query,
 }
 
@@ -42,7 +44,7 @@ fn reply(Pending { header, query }: &Pending, Answer { payload, source_timestamp
 /// it is enough that the query ends.
 fn refuse(Pending { header, query }: Pending, reason: &str) {
     if header.oldest_open.is_some() {
-        // If this fails, the request comes again.
+        // If this fails, the caller's bridge repeats the request.
         let _ = query.reply_err(reason).wait();
     }
 }
@@ -52,7 +54,7 @@ fn recover(proxy: &mut ProxyClient<Pending>, request: Pending) {
     let bytes = request.query.payload().map(|payload| payload.to_bytes().into_owned()).unwrap_or_default();
     match Recovery::of(proxy.service(), &bytes) {
         Recovery::Repeat => {
-            // If this fails, the request comes again.
+            // If this fails, the caller's bridge repeats the request.
             let _ = proxy.send(&Serialized { bytes: &bytes, relayed: None }, request);
         }
         Recovery::Accept => {
@@ -87,7 +89,7 @@ impl IncomingCalls {
             clients: HashMap::new(),
             elsewhere: HashSet::new(),
             early: EarlyRequests::default(),
-            // The other bridge may wait longer than this one.
+            // Allow twice the time, because the caller's bridge may be configured to wait longer than this one.
             executed: Executed::new(context, now, longest_outage.saturating_mul(2)),
             responses: Vec::new(),
         }
@@ -125,7 +127,6 @@ impl IncomingCalls {
         }
     }
 
-    /// Creates the proxy of a remote client.
     pub(crate) fn add(&mut self, key: &str, gid: Gid, node: &Arc<Node>, endpoint: &EndpointToken) -> Result<()> {
         let proxy = ProxyClient::new(node, &endpoint.endpoint())?;
         self.clients.insert(gid, Remote { key: key.to_owned(), proxy });
@@ -159,7 +160,6 @@ impl IncomingCalls {
         }
     }
 
-    /// Forwards a request to the local service.
     pub(crate) fn on_query(&mut self, now: Time, query: Query) {
         match CallHeader::of(&query) {
             Some(header) => self.forward(now, Pending { header, query }),
@@ -182,8 +182,9 @@ impl IncomingCalls {
             return;
         }
         let verdict = self.executed.check(arrived, &header);
-        // A request for a result is sent again as a new one. The service must not get it twice while it waits: with a
-        // small depth, the response to the earlier request could replace the one that the client waits for.
+        // If the service is still working on this request, only replace the query. That includes an action's
+        // `get_result`, which is repeated as a new request: if the service got it twice, then with a small depth the
+        // first response could replace the one that the client waits for.
         if verdict == Verdict::Executed || asks_for_result(key) {
             let is_same = |it: &&mut Pending| it.header.attachment.sequence == header.attachment.sequence;
             if let Some(pending) = proxy.unanswered().find(is_same) {
@@ -219,14 +220,12 @@ impl IncomingCalls {
         !self.responses.is_empty()
     }
 
-    /// Forwards the responses that were taken.
     pub(crate) fn send_responses(&mut self) {
         for (pending, answer) in self.responses.drain(..) {
             reply(&pending, answer);
         }
     }
 
-    /// Drops what has been kept for long enough.
     pub(crate) fn tidy(&mut self, now: Time) {
         self.early.expire(now);
         self.executed.tidy(now);

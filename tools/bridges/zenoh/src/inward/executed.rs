@@ -4,7 +4,8 @@
 //! client. A bridge that starts later refuses to repeat a request up to that number. If the bridge dies between the two
 //! steps, the request is refused although it was not executed, and the caller's bridge logs that.
 //!
-//! One more file marks since when these files are complete. It is removed when a number cannot be written.
+//! The age of one more file, `COMPLETE_SINCE`, shows since when every request has been recorded. That file is removed
+//! when a number cannot be written.
 
 use crate::format::attachment::{CallHeader, LONGEST_CALL};
 use shoal_bridge_core::files;
@@ -21,7 +22,7 @@ const COMPLETE_SINCE: &str = "executed";
 /// A client is remembered for this long after its last request. A request is repeated for half as long at most.
 const RETENTION: Duration = LONGEST_CALL.saturating_mul(2);
 
-/// At most this many calls of one client are remembered one by one.
+/// At most this many calls of one client are tracked individually.
 const MAX_CALLS: usize = 1 << 16;
 
 /// The responses that may have to be sent again have at most this many bytes. The oldest are dropped first.
@@ -41,20 +42,20 @@ pub(super) enum Verdict {
     /// The request was executed, or may have been, and the bridge has no response to it.
     Executed,
     Answered(Answer),
-    /// The caller has the response, or has given the call up.
+    /// The caller already has the response, or has given up.
     Closed,
 }
 
 /// The calls of one client.
 struct History {
-    /// A request that was first sent earlier may have been executed without a record.
+    /// A request that was first sent before this time may have been executed without a record.
     complete_since: Time,
     /// The requests up to this number that are not in `calls` may have been executed.
-    uncertain: i64,
+    uncertain_up_to: i64,
     /// The number in the client's file.
     recorded: i64,
     oldest_open: i64,
-    /// The executed requests, with their responses and the times of these.
+    /// The executed requests by number, each with its response and the time of that response, while it is cached.
     calls: BTreeMap<i64, Option<(Time, Answer)>>,
     forget_at: Time,
 }
@@ -62,7 +63,7 @@ struct History {
 pub(super) struct Executed {
     context: Arc<Context>,
     clients: HashMap<Gid, History>,
-    /// How long a response is kept, and a client after it has left.
+    /// How long a response is cached, and how long a client is remembered after it has left.
     keep: Duration,
     /// When to remove the files of clients that an earlier bridge has served.
     next_cleaning: Time,
@@ -82,7 +83,14 @@ impl History {
         let number = |(bytes, _): (Vec<u8>, _)| bytes.first_chunk().copied().map_or(i64::MAX, i64::from_le_bytes);
         let recorded = files::read(context, &file_of(client)).map_or(0, number);
         let complete_since = now - age_of(context, COMPLETE_SINCE).unwrap_or_default();
-        Self { complete_since, uncertain: recorded, recorded, oldest_open: 0, calls: BTreeMap::new(), forget_at: now }
+        Self {
+            complete_since,
+            uncertain_up_to: recorded,
+            recorded,
+            oldest_open: 0,
+            calls: BTreeMap::new(),
+            forget_at: now,
+        }
     }
 }
 
@@ -106,7 +114,7 @@ impl Executed {
             (Some(Some((_, answer))), _) => Verdict::Answered(answer.clone()),
             (Some(None), _) => Verdict::Executed,
             (None, _) if sequence < history.oldest_open => Verdict::Closed,
-            (None, Some(age)) if sequence <= history.uncertain || now - age < history.complete_since => {
+            (None, Some(age)) if sequence <= history.uncertain_up_to || now - age < history.complete_since => {
                 Verdict::Executed
             }
             (None, _) => Verdict::Execute,
@@ -116,10 +124,11 @@ impl Executed {
     /// Records that a request is about to be executed.
     pub(super) fn record(&mut self, header: &CallHeader) {
         let (client, sequence) = (&header.attachment.gid, header.attachment.sequence);
-        let Some(history) = self.clients.get_mut(client).filter(|_| header.oldest_open.is_some()) else { return };
+        let (Some(history), Some(_)) = (self.clients.get_mut(client), header.oldest_open) else { return };
         history.calls.insert(sequence, None);
         if history.calls.len() > MAX_CALLS {
-            history.uncertain = history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.uncertain);
+            history.uncertain_up_to =
+                history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.uncertain_up_to);
         }
         if sequence > history.recorded {
             history.recorded = sequence;
@@ -136,7 +145,7 @@ impl Executed {
         }
     }
 
-    /// Keeps the response to a request, in case that it gets lost.
+    /// Caches the response to a request, in case it is lost and the request is repeated.
     pub(super) fn keep(&mut self, now: Time, header: &CallHeader, answer: &Answer) {
         let history = self.clients.get_mut(&header.attachment.gid);
         if let Some(call) = history.and_then(|history| history.calls.get_mut(&header.attachment.sequence)) {
@@ -144,19 +153,18 @@ impl Executed {
         }
     }
 
-    /// Records that a client has left the network.
     pub(super) fn on_client_left(&mut self, now: Time, client: &Gid) {
         if let Some(history) = self.clients.get_mut(client) {
             history.forget_at = now + self.keep;
         }
     }
 
-    /// Records that another bridge of the domain serves a client from now on, and writes its file.
+    /// Forgets a client that another bridge of the domain serves from now on. That bridge takes over the client's file.
     pub(super) fn hand_over(&mut self, client: &Gid) {
         self.clients.remove(client);
     }
 
-    /// Drops the responses and the clients that no request will ask for.
+    /// Drops expired clients and responses, and the oldest responses beyond `MAX_RESPONSE_BYTES`.
     pub(super) fn tidy(&mut self, now: Time) {
         let dir = self.context.dir();
         if age_of(&self.context, COMPLETE_SINCE).is_none() {

@@ -37,7 +37,7 @@ struct Feed {
 }
 
 impl Feed {
-    /// Records that the present subscriptions have got or counted everything that has arrived.
+    /// Records that the current subscriptions have received, or counted as lost, everything that has arrived.
     fn record_watermark(&self, now: Time, watermarks: &Mutex<Watermarks>) {
         if let (Some(stream), Some(sequence)) = (self.stream, self.receiver.sequence()) {
             watermarks.lock().record(now, stream, Watermark { sequence, at: now });
@@ -122,7 +122,7 @@ impl FeedReceivers {
 
     pub(crate) fn remove(&mut self, id: Id, cause: RemovalCause) {
         self.with(id, |Feed { receiver, .. }| {
-            let is_broken = cause == RemovalCause::CutOff || cause == RemovalCause::Left && receiver.has_begun();
+            let is_broken = cause == RemovalCause::CutOff || (cause == RemovalCause::Left && receiver.has_begun());
             if let Some(mut proxy) = receiver.end() {
                 if is_broken {
                     proxy.mark_broken();
@@ -160,6 +160,7 @@ impl FeedReceivers {
                 })
             }
             FrameBody::Closed => self.with(id, |feed| feed.receiver.close(round)).and(None),
+            // Entries or a heartbeat of an unknown feed: ask the sender for an offer.
             _ => Some(Some(Transmit::urgent(round, FrameBody::Ask))),
         };
         if let Some(transmit) = transmit.flatten() {
@@ -167,15 +168,15 @@ impl FeedReceivers {
         }
     }
 
-    /// Reads how far the streams had come under the bridges that have ended.
+    /// Loads the watermarks that earlier bridges have left behind.
     pub(crate) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
         self.watermarks.lock().inherit(now, files);
     }
 
-    /// Forgets the streams that have ended long ago. `others` are those that arrive without a feed.
+    /// Forgets the watermarks of streams that ended long ago. `others` are the live streams that have no feed.
     pub(crate) fn tidy(&mut self, now: Time, others: impl Iterator<Item = StreamId>) {
         let feeds: Vec<_> = self.all.lock().values().cloned().collect();
-        // A feed that is publishing may wait for a subscription. Its stream is counted in one of the next calls.
+        // Skip a locked feed: it may be blocked on a slow subscription. A later call will include its stream.
         let fed = feeds.iter().filter_map(|feed| feed.try_lock()?.stream).chain(others).collect();
         self.watermarks.lock().tidy(now, &fed);
     }

@@ -1,7 +1,8 @@
-//! Receives one topic from publishers that run on `rmw_zenoh_cpp`. Each of them announces itself with a liveliness
-//! token, and gets a proxy.
+//! Receives one topic from publishers that run on `rmw_zenoh_cpp`, and passes their messages to their proxies.
 //!
-//! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
+//! Zenoh's threads publish into the domain themselves, so no message waits for the main loop. The history of a latched
+//! publisher has to be queried, and its live messages are held back until the replies have arrived. A watermark records
+//! how far each publisher's messages have come, so that a later proxy counts no loss twice.
 
 use super::order::{Next, ReorderBuffer};
 use super::watermarks::{stream_id, StreamId, Watermarks};
@@ -55,8 +56,8 @@ pub(crate) struct Target {
     pub(crate) counter: Counter,
     /// Messages that are older than this are dropped.
     pub(crate) max_age: Option<Duration>,
-    /// The user has set `max-age`. So a message is also dropped if it may be too old, and only the clocks could show
-    /// that. A mere lifespan lets it pass, because nodes must keep working on computers whose clocks differ.
+    /// The user has set `max-age`, so a message is also dropped if it is too old only by comparing the wall clocks.
+    /// With just a lifespan it passes, because nodes must keep working on computers whose clocks differ.
     pub(crate) is_strict: bool,
     pub(crate) watermarks: Arc<Mutex<Watermarks>>,
 }
@@ -64,19 +65,19 @@ pub(crate) struct Target {
 /// The state of one remote publisher.
 struct RemotePublisher {
     target: Target,
+    /// Estimates how long messages have been in transit.
     transit: Transit,
     origin: u32,
     order: ReorderBuffer<Message>,
     /// The key under which the publisher answers queries for its history, once a message has revealed that key.
     history_key: Option<String>,
     stream: StreamId,
-    /// How far the earlier proxies have come.
+    /// The watermark that earlier proxies of this publisher have left.
     earlier: Option<Watermark>,
-    /// The last message that this proxy has got.
+    /// The sequence number of the last message that this proxy has received.
     last: Option<u64>,
 }
 
-/// The stream of a publisher of the topic with this key.
 pub(crate) fn stream_of(key: &str, gid: &Gid) -> StreamId {
     stream_id(key, origin_of(gid))
 }
@@ -106,7 +107,7 @@ impl RemotePublisher {
         self.history_key = self.history_key.take().or_else(|| history_key_of(key, message));
     }
 
-    /// Reports what was published between the last message of the earlier proxies and the first ones of this one.
+    /// Reports the messages that were missed between the last message of the earlier proxies and the first of this one.
     fn report_interruption(&self, next: &[Next<Message>]) {
         let (Some(earlier), Some(first)) = (self.earlier, next.first()) else { return };
         let lost = (first.sequence.max(1) as u64 - 1).saturating_sub(earlier.sequence);
@@ -134,13 +135,14 @@ impl RemotePublisher {
         let local = &mut proxy.local;
         let was_waiting = local.has_waiting();
         let Watermark { sequence: known, at } = self.earlier.unwrap_or_default();
-        let mut repeated = 0;
+        // Count the missing messages that an earlier proxy has handled. Only newer subscriptions have lost these.
+        let mut lost_for_newcomers = 0;
         for sequence in next.iter().map(|next| next.sequence.max(1) as u64) {
-            repeated += self.last.map_or(0, |last| known.min(sequence - 1).saturating_sub(last));
+            lost_for_newcomers += self.last.map_or(0, |last| known.min(sequence - 1).saturating_sub(last));
             self.last = Some(sequence);
         }
-        counter.add(local.give_up(repeated, Affected::JoinedAfter(at)));
-        counter.add(local.count_lost(self.order.take_missing().saturating_sub(repeated)));
+        counter.add(local.give_up(lost_for_newcomers, Affected::JoinedAfter(at)));
+        counter.add(local.count_lost(self.order.take_missing().saturating_sub(lost_for_newcomers)));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
             let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
             let is_late = |max_age| match (is_history, *is_strict) {
@@ -162,7 +164,7 @@ impl RemotePublisher {
         self.record_watermark();
     }
 
-    /// Records that the present subscriptions have got or counted everything but the messages that wait for room.
+    /// Records the watermark: the last message received, less those that still wait for room in shared memory.
     fn record_watermark(&self) {
         let waiting = self.target.proxy.lock().local.waiting_count();
         self.record_watermark_without(waiting as u64);
@@ -189,7 +191,7 @@ struct State {
 }
 
 impl State {
-    fn miss(&mut self, gid: Gid, history_key: String) {
+    fn remember_history_key(&mut self, gid: Gid, history_key: String) {
         if self.missed.len() >= MAX_MISSED {
             self.missed.clear();
         }
@@ -216,7 +218,6 @@ struct Shared {
     state: Mutex<State>,
 }
 
-/// Receives a topic until it is dropped.
 pub(super) struct SampleReceiver {
     shared: Arc<Shared>,
     _messages: [Subscriber<()>; 2],
@@ -270,7 +271,7 @@ impl SampleReceiver {
         };
         state.streams.insert(gid, stream);
         if let Some(history_key) = state.missed.remove(&gid) {
-            self.shared.wait_for(state, history_key);
+            self.shared.request_history(state, history_key);
         }
         state.early_bytes = 0;
         let early =
@@ -290,20 +291,19 @@ impl SampleReceiver {
         stream.record_watermark_without(0);
         // Remember the key of the history, because the publisher may get a new proxy.
         if let Some(history_key) = stream.history_key {
-            state.miss(*gid, history_key);
+            state.remember_history_key(*gid, history_key);
         }
     }
 
     /// Call this when subscriptions may have joined, or waiting messages were published.
     pub(super) fn record_watermarks(&self) {
-        // A thread that is publishing may wait for a subscription. It records its own watermark afterwards.
+        // Do not wait for the lock: its holder may be blocked on a slow subscription, and records a watermark itself.
         let Some(state) = self.shared.state.try_lock() else { return };
         for stream in state.streams.values() {
             stream.record_watermark();
         }
     }
 
-    /// Requests the history of one publisher.
     pub(super) fn fetch(&self, session: &Session, history_key: &str) {
         let shared = self.shared.clone();
         if let Err(reason) = query_all(session, history_key, move |messages| shared.on_history(messages)) {
@@ -319,7 +319,7 @@ impl Shared {
 
     /// Asks the main loop to query the history under the key `history_key`, and holds back the live messages of latched
     /// publishers until the answers have arrived.
-    fn wait_for(&self, state: &mut State, history_key: String) {
+    fn request_history(&self, state: &mut State, history_key: String) {
         state.open_queries += 1;
         for stream in state.streams.values_mut() {
             stream.order.wait();
@@ -330,7 +330,7 @@ impl Shared {
     /// Handles the token with which a latched publisher offers its history.
     fn on_token(&self, token: &Sample) {
         if token.kind() == SampleKind::Put {
-            self.wait_for(&mut self.lock(), token.key_expr().to_string());
+            self.request_history(&mut self.lock(), token.key_expr().to_string());
         }
     }
 
@@ -341,10 +341,10 @@ impl Shared {
         let history_key = heartbeat.key_expr().to_string();
         let mut state = self.lock();
         let known = state.streams.values().find(|stream| stream.history_key.as_ref() == Some(&history_key));
-        // If the publisher is not known, none of its messages has arrived yet.
+        // An unknown publisher has delivered nothing yet. Sequence numbers start at 1, so its next one is `number + 2`.
         let is_behind = known.is_none_or(|stream| stream.order.needs_history(i64::from(number) + 2));
         if state.open_queries == 0 && is_behind {
-            self.wait_for(&mut state, history_key);
+            self.request_history(&mut state, history_key);
         }
     }
 
@@ -361,7 +361,7 @@ impl Shared {
             WARNED.call_once(|| warn_of_skew(&format!("a publisher of {:?}", self.key), ahead));
         }
         if stream.order.needs_history(sequence) {
-            self.wait_for(state, history::all(&self.key));
+            self.request_history(state, history::all(&self.key));
         }
         let Some(stream) = state.streams.get_mut(&gid) else { return };
         stream.record_history_key(&self.key, &message);
@@ -376,7 +376,7 @@ impl Shared {
             let Some(attachment) = Attachment::of(message.attachment()) else { continue };
             let Some(stream) = state.streams.get_mut(&attachment.gid) else {
                 let history_key = history_key_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key));
-                state.miss(attachment.gid, history_key);
+                state.remember_history_key(attachment.gid, history_key);
                 continue;
             };
             stream.record_history_key(&self.key, &message);

@@ -1,4 +1,4 @@
-//! Topics from `rmw_zenoh_cpp`: which publishers there are, and which of their topics the domain reads.
+//! Tracks the publishers on `rmw_zenoh_cpp`, and keeps a `SampleReceiver` for each topic with a local subscription.
 
 use super::sample_receiver::{stream_of, SampleReceiver, Target};
 use super::watermarks::StreamId;
@@ -13,7 +13,7 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use zenoh::Session;
 
-/// How often the bridge tries to publish a message that has found no room.
+/// How often the bridge retries publishing a message for which shared memory had no room.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
@@ -30,12 +30,12 @@ pub(crate) struct SampleReceivers {
     /// When to try again to publish the messages that wait for room.
     retry_at: Option<Time>,
     /// The keys of the topics that have a subscription but no receiver, because only bridges send them.
-    only_fed: HashSet<String>,
+    only_from_feeds: HashSet<String>,
 }
 
 impl SampleReceivers {
     pub(crate) fn add(&mut self, outbox: &Outbox, key: &str, gid: Gid, target: Target) {
-        if self.only_fed.contains(key) {
+        if self.only_from_feeds.contains(key) {
             outbox.links.warn_once(format!(
                 "a publisher on rmw_zenoh_cpp has joined {:?}, which only bridges have sent so far. So its first \
                  volatile messages may be lost. If they matter, publish them two seconds later",
@@ -71,14 +71,14 @@ impl SampleReceivers {
     /// is received only once an `rmw_zenoh_cpp` publisher is known: otherwise only those bridges' copies for
     /// `rmw_zenoh_cpp` would arrive, as duplicates.
     pub(crate) fn update(&mut self, session: &Session, exports: &Exports, fed: &HashSet<String>, inbox: &Inbox) {
-        self.only_fed.clear();
+        self.only_from_feeds.clear();
         for key in exports.read.keys() {
             if self.topics.entry(key.clone()).or_default().publishers.is_empty() && fed.contains(key) {
-                self.only_fed.insert(key.clone());
+                self.only_from_feeds.insert(key.clone());
             }
         }
         self.topics.retain(|key, topic| {
-            let is_wanted = exports.read.contains_key(key) && !self.only_fed.contains(key);
+            let is_wanted = exports.read.contains_key(key) && !self.only_from_feeds.contains(key);
             match (is_wanted, topic.receiver.is_some()) {
                 (true, false) => topic.open(session, key, inbox),
                 (false, true) => topic.close(),
@@ -92,12 +92,10 @@ impl SampleReceivers {
         });
     }
 
-    /// The streams of all publishers.
     pub(crate) fn streams(&self) -> impl Iterator<Item = StreamId> + '_ {
         self.topics.iter().flat_map(|(key, topic)| topic.publishers.keys().map(move |gid| stream_of(key, gid)))
     }
 
-    /// Records that a message waits for room.
     pub(crate) fn retry_soon(&mut self) {
         self.retry_at.get_or_insert_default();
     }

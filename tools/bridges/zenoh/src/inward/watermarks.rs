@@ -1,9 +1,9 @@
 //! How far the messages of each remote stream have been published or counted as lost in this domain.
 //!
-//! The sender of a feed goes back to its last receipt when this bridge restarts, and sends a history again to each new
-//! proxy. Subscriptions skip the messages that they have, but cannot recognize a loss that they have counted, or the
-//! loss of a message that they have. The watermark of a stream lets the receiver leave those losses out. It also shows
-//! how many messages of `rmw_zenoh_cpp`, which keeps none for the bridge, are missing after a restart.
+//! When this bridge restarts, a feed's sender goes back to its last receipt, and sends its history again. Subscriptions
+//! skip duplicates by themselves. But if a resent message is lost, they cannot tell that they had already received it
+//! or counted it as lost. The watermark lets the receiver ignore such losses. After a restart it also shows how many
+//! messages of `rmw_zenoh_cpp`, which resends nothing, are missing.
 //!
 //! The watermarks are records of a file in the domain, for the next bridge. A record is overwritten after each frame.
 //! If the bridge dies before that, the next one may count the messages of that frame as lost.
@@ -20,13 +20,12 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const KIND: &str = "tally";
 
-/// A record has the stream's ID, the sequence number and the time, and a spare word so that none spans two pages.
+/// The size of a record: stream ID, sequence number, time, and a padding word so that no record spans two pages.
 const RECORD: usize = 32;
 
 /// The watermark of a stream without a feed is kept for this long.
 const RETENTION: Duration = Duration::from_secs(300);
 
-/// Identifies a stream.
 pub(crate) type StreamId = u64;
 
 /// `key` is the Zenoh key of the topic. Successive publishers of a journal have the same `origin`.
@@ -58,7 +57,7 @@ impl Watermarks {
         self.records.get(&stream).map(|record| record.watermark)
     }
 
-    /// Records the watermark of a stream, unless the stream has come further before.
+    /// Records the watermark of a stream, unless the stream already has a higher one.
     pub(super) fn record(&mut self, now: Time, stream: StreamId, watermark: Watermark) {
         let count = self.records.len();
         let new = || Record { index: self.free.pop().unwrap_or(count), watermark, forget_at: now + RETENTION };
@@ -97,7 +96,7 @@ impl Watermarks {
         }
     }
 
-    /// Forgets the streams that have not been among the `fed` ones for long enough.
+    /// Forgets the streams that have been missing from `fed`, the live streams, for `RETENTION`.
     pub(super) fn tidy(&mut self, now: Time, fed: &HashSet<StreamId>) {
         for (_, record) in self.records.iter_mut().filter(|(stream, _)| fed.contains(stream)) {
             record.forget_at = now + RETENTION;

@@ -28,7 +28,7 @@ const MAX_SKEW_SECONDS: f64 = 0.5;
 #[derive(Default)]
 struct Measured {
     neighbour: LinkStatus,
-    asked: Option<Instant>,
+    queried_at: Option<Instant>,
     /// The bridge has already warned that the clocks differ.
     has_warned: bool,
 }
@@ -64,22 +64,23 @@ impl Clocks {
 
     /// Returns the latest measurements of each link, and starts the measurements that are due.
     pub(crate) fn measure(&mut self, session: &Session, links: &Links) -> Vec<LinkStatus> {
-        let (before, mut all) = (std::mem::take(&mut self.0), Vec::new());
+        let before = std::mem::take(&mut self.0);
+        let mut all = Vec::new();
         for link in links.all() {
             let known = || before.get(&link.session).cloned().unwrap_or_default();
             let shared = self.0.entry(link.session).or_insert_with(known);
             shared.lock().neighbour.address.clone_from(&link.address);
-            if shared.lock().asked.is_none_or(|asked| asked.elapsed() > INTERVAL) {
-                ask(session, link.session, shared);
+            if shared.lock().queried_at.is_none_or(|queried_at| queried_at.elapsed() > INTERVAL) {
+                query_clock(session, link.session, shared);
             }
-            let ((queued_bytes, dropped_packets), measured) = (link.congestion(), shared.lock().neighbour.clone());
-            let (certificate, datagrams) = (link.certificate.clone(), link.state().has_datagrams);
+            let (queued_bytes, dropped_packets) = link.congestion();
+            let measured = shared.lock().neighbour.clone();
             let busy = link.reading().filter(|reading| reading.was_busy);
             let limit = busy.map(|reading| format!("messages wait for this link. {reading}"));
             let silent_seconds = Some(link.silence().as_secs()).filter(|seconds| *seconds > 0);
             all.push(LinkStatus {
-                certificate,
-                datagrams,
+                certificate: link.certificate.clone(),
+                datagrams: link.state().has_datagrams,
                 limit,
                 silent_seconds,
                 queued_bytes,
@@ -92,23 +93,22 @@ impl Clocks {
     }
 }
 
-fn ask(session: &Session, neighbour: ZenohId, shared: &Shared) {
-    let (asked, asker) = (Instant::now(), std::thread::current().id());
-    shared.lock().asked = Some(asked);
+fn query_clock(session: &Session, neighbour: ZenohId, shared: &Shared) {
+    let (queried_at, querying_thread) = (Instant::now(), std::thread::current().id());
+    shared.lock().queried_at = Some(queried_at);
     let (answered, ended) = (shared.clone(), shared.clone());
     let callback = move |reply: Reply| {
         let time = reply.result().ok().and_then(|time| time.payload().to_bytes().as_ref().try_into().ok());
         if let Some(time) = time {
-            answered.lock().compare(f64::from_le_bytes(time), asked.elapsed());
+            answered.lock().compare(f64::from_le_bytes(time), queried_at.elapsed());
         }
     };
     let drop = move || {
-        if std::thread::current().id() == asker {
-            // The query has ended in the asking thread, so Zenoh had no route and sent nothing. Ask again at the next
-            // measurement.
-            ended.lock().asked = None;
+        if std::thread::current().id() == querying_thread {
+            // Zenoh ended the query synchronously, so it had no route and sent nothing. Retry at the next measurement.
+            ended.lock().queried_at = None;
         } else {
-            let took = Some(asked.elapsed()).filter(|took| *took < INTERVAL);
+            let took = Some(queried_at.elapsed()).filter(|took| *took < INTERVAL);
             ended.lock().neighbour.round_trip_seconds = took.map(|took| took.as_secs_f64());
         }
     };
@@ -123,7 +123,8 @@ impl Measured {
         let one_way = round_trip.as_secs_f64() / 2.0;
         let ahead = time + one_way - wall();
         self.neighbour.clock_ahead_seconds = Some(ahead);
-        if ahead.abs() > MAX_SKEW_SECONDS + one_way && !std::mem::replace(&mut self.has_warned, true) {
+        if ahead.abs() > MAX_SKEW_SECONDS + one_way && !self.has_warned {
+            self.has_warned = true;
             warn_of_skew(&self.neighbour.address, ahead);
         }
     }

@@ -1,8 +1,8 @@
 //! The newest messages of a latched publisher, for readers on the network that join late.
 //!
-//! `format::history` describes the protocol. The source of a publisher (its ID in Zenoh) is made from its identity in
-//! the domain, and its messages keep their numbers. So a reader that has a message already recognizes it, even when
-//! another bridge sends it, or the same one after a restart.
+//! `format::history` describes the protocol. A publisher's source (its ID in Zenoh) is derived from its GID, and its
+//! messages keep their sequence numbers. So a reader recognizes a duplicate even if it comes from another bridge, or
+//! from a restarted one.
 
 use crate::format::history::{self, Wanted};
 use parking_lot::Mutex;
@@ -34,8 +34,7 @@ pub(crate) struct Message {
     pub(crate) expiry: Option<Time>,
 }
 
-/// What late joiners get.
-struct Kept {
+struct HistoryCache {
     key: KeyExpr<'static>,
     source: EntityGlobalId,
     depth: usize,
@@ -44,7 +43,7 @@ struct Kept {
     answered: AtomicUsize,
 }
 
-impl Kept {
+impl HistoryCache {
     fn answer(&self, query: &Query) {
         let parameters = query.parameters();
         let Wanted { numbers, most } = Wanted::parse(parameters.get("_sn"), parameters.get("_max"));
@@ -68,7 +67,7 @@ impl Kept {
 
 /// A latched publisher of the domain, as late joiners on the network see it.
 pub(crate) struct Latched {
-    kept: Arc<Kept>,
+    kept: Arc<HistoryCache>,
     history_key: String,
     /// When to announce the number of the last message again, and that number.
     heartbeat: Option<(Time, u32)>,
@@ -89,7 +88,7 @@ impl Latched {
         let history_key = history::of_source(key, &source.zid().to_string(), source.eid());
         let surplus = messages.len().saturating_sub(depth);
         let messages = Mutex::new(messages.into_iter().skip(surplus).collect());
-        let kept = Arc::new(Kept { key: key.clone(), source, depth, messages, answered: AtomicUsize::new(0) });
+        let kept = Arc::new(HistoryCache { key: key.clone(), source, depth, messages, answered: AtomicUsize::new(0) });
         let answering = kept.clone();
         let queryable = session
             .declare_queryable(history_key.clone())

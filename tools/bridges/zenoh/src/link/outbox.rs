@@ -23,7 +23,6 @@ pub(crate) struct Priorities {
 }
 
 impl Priorities {
-    /// The same priority for messages of any length.
     pub(crate) fn fixed(priority: Priority) -> Self {
         Self { short: priority, long: priority }
     }
@@ -58,10 +57,9 @@ impl Outbox {
         self.send(to, feed, Transmit { lane, ..Transmit::urgent(round, body) }, Priorities::fixed(Priority::DataHigh));
     }
 
-    /// Sends a frame.
     pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, priorities: Priorities) {
         let Transmit { round, body, extension, payload, lane } = transmit;
-        // Datagrams go first, which a topic of low priority must not.
+        // Datagrams overtake all queued messages, so a topic of low priority must not use them.
         let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(body, FrameBody::Entries(_));
         let lane = if is_low { Lane::Short } else { lane };
         let frame = Frame { from: self.site, feed, round, body, extension };

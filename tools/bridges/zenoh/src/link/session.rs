@@ -102,8 +102,9 @@ impl Callers {
     /// Returns the session for the next call. The caller has to hold it until the call has ended.
     pub(crate) fn next(&mut self) -> zenoh::Result<Arc<Session>> {
         self.calls += 1;
-        if let Some(session) = self.sessions.last().filter(|_| self.calls <= MAX_CALLS) {
-            return Ok(session.clone());
+        match self.sessions.last() {
+            Some(session) if self.calls <= MAX_CALLS => return Ok(session.clone()),
+            _ => {}
         }
         // Dropping a session closes it.
         self.sessions.retain(|session| Arc::strong_count(session) > 1);

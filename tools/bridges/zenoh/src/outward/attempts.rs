@@ -1,4 +1,4 @@
-//! The queries that carry each open call, and when its request has to be sent again.
+//! Tracks the Zenoh query that carries each open call, and decides when the call's request has to be sent again.
 //!
 //! Zenoh usually ends a query when its link is lost. But it never ends a query that it routes while it closes the link.
 //! So the bridge also repeats the queries that were sent around the loss of a link, or before their service returned.
@@ -16,7 +16,6 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 const CLOSING_BEFORE: Duration = Duration::from_secs(3);
 const CLOSING_AFTER: Duration = Duration::from_secs(1);
 
-/// Tells the queries of one call apart.
 pub(super) type QueryNumber = u64;
 
 /// The last query of a call, while it has not ended.
@@ -32,10 +31,10 @@ struct Open {
 struct Retry {
     /// How many queries have ended without a reply.
     failures: u32,
-    /// When to send the request again. `None`: that has been arranged.
+    /// When to send the request again. `None`: no retry is pending, or `take_due` has returned it.
     retry_at: Option<Time>,
-    /// A query was sent around the loss of a link, and was repeated. The link may be another computer's, and may keep
-    /// failing, so that is done only once until a query fails.
+    /// The request was repeated because a link was lost. That happens only once between two failed queries, because the
+    /// lost link may lead to an unrelated computer, and may keep failing.
     was_repeated_for_link_loss: bool,
 }
 
@@ -47,7 +46,6 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    /// The number for the next query.
     pub(super) fn next_number(&self) -> QueryNumber {
         self.last_number + 1
     }
@@ -58,7 +56,7 @@ impl Attempts {
         self.open.insert(call, Open { number: self.last_number, sent: now, may_repeat });
     }
 
-    /// Records that a query has ended without a reply. That means nothing if a later query has taken its place.
+    /// Records that a query has ended without a reply. Ignored if a later query has replaced it.
     pub(super) fn record_failure(&mut self, now: Time, call: CallId, number: QueryNumber) {
         if self.open.get(&call).is_none_or(|open| open.number != number) {
             return;
@@ -83,7 +81,9 @@ impl Attempts {
         let closing = lost - CLOSING_BEFORE..lost + CLOSING_AFTER;
         let open = self.open.iter().filter(|(_, open)| closing.contains(&open.sent) && now - open.sent > CLOSING_AFTER);
         for call in open.map(|(call, _)| *call).collect::<Vec<_>>() {
-            if !std::mem::replace(&mut self.retries.entry(call).or_default().was_repeated_for_link_loss, true) {
+            let retry = self.retries.entry(call).or_default();
+            if !retry.was_repeated_for_link_loss {
+                retry.was_repeated_for_link_loss = true;
                 self.repeat(now, call);
             }
         }

@@ -1,4 +1,8 @@
 //! Forwards the requests of local clients to remote services, and sends them again until they are answered.
+//!
+//! A request must be executed at most once. So it is repeated only if it is idempotent, or if all services with its
+//! Zenoh key (`Call::group`) are behind bridges, which recognize duplicates. An action's `get_result` request is
+//! idempotent and may wait for hours, so the limits on failures and time do not apply to it.
 
 use super::attempts::{Attempts, QueryNumber};
 use super::query::{self, warn_of_no_response};
@@ -23,8 +27,8 @@ use std::time::Duration;
 /// How often the bridge tries to send a request that has no route.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A request is given up when so many queries have ended without a reply although its service was reachable. A long one
-/// is given up sooner, because it may exceed a quota of the other side.
+/// A request is given up after this many queries have ended without a reply although its service was reachable. A long
+/// request is given up sooner, because it may exceed a quota of the other side.
 const MAX_FAILURES: u32 = 30;
 const MAX_FAILURES_OF_LONG: u32 = 3;
 const LONG_REQUEST: usize = 64 << 10;
@@ -48,21 +52,21 @@ pub(crate) struct OutgoingCalls {
     open: RecordedCalls<RemoteService>,
     /// The services that the network no longer announces. They may return when their link is up again.
     absent: HashSet<Gid>,
-    /// When each service appeared whose key had a service already, as after a reboot. It gets no earlier request.
-    newcomers: HashMap<Gid, Time>,
-    /// The keys of the services with requests that are not taken yet.
-    asked: HashSet<String>,
+    /// The arrival times of services that joined a key that was already served, as after a reboot. Requests that were
+    /// taken before that time must not reach them.
+    late_services: HashMap<Gid, Time>,
+    keys_with_requests: HashSet<String>,
     attempts: Attempts,
-    /// The key and the proxy of each open attempt. They keep the proxy alive, because the news that a remote service has
-    /// gone can arrive before its last response.
-    answering: HashMap<CallId, (Arc<str>, Arc<Service>)>,
+    /// The key and the service proxy of each open query. This keeps the proxy alive, because the withdrawal of a remote
+    /// service can overtake its last response.
+    awaiting_response: HashMap<CallId, (Arc<str>, Arc<Service>)>,
     /// The calls whose services have left while a response may still be on its way, with the keys of the services.
     orphans: HashMap<CallId, Arc<str>>,
     /// When to try to send the calls that wait.
     send_at: Option<Time>,
 }
 
-fn is_result(call: &Call) -> bool {
+fn is_get_result(call: &Call) -> bool {
     asks_for_result(&call.group)
 }
 
@@ -76,10 +80,10 @@ impl OutgoingCalls {
         Self {
             open: RecordedCalls::new(context, "calls".into(), query::name_of, patience),
             absent: HashSet::new(),
-            newcomers: HashMap::new(),
-            asked: HashSet::new(),
+            late_services: HashMap::new(),
+            keys_with_requests: HashSet::new(),
             attempts: Attempts::default(),
-            answering: HashMap::new(),
+            awaiting_response: HashMap::new(),
             orphans: HashMap::new(),
             send_at: None,
         }
@@ -97,7 +101,6 @@ impl OutgoingCalls {
         }
     }
 
-    /// Creates the proxy of a remote service.
     pub(crate) fn add(
         &mut self,
         now: Time,
@@ -107,20 +110,19 @@ impl OutgoingCalls {
         inbox: &Inbox,
     ) -> Result<()> {
         let (key, id) = (entity.topic.clone(), RemoteService::of(entity));
-        let on_request = inbox.callback(move || Event::Asked(key.clone()));
+        let on_request = inbox.callback(move || Event::LocalRequest(key.clone()));
         let has_others = self.open.services.forwarder(&entity.topic).is_some();
         self.open.add(now, &entity.topic, id, node, endpoint, on_request)?;
         if has_others {
-            self.newcomers.insert(entity.gid, now);
+            self.late_services.insert(entity.gid, now);
         }
         self.send_soon(now);
         Ok(())
     }
 
-    /// Removes the proxy of a remote service.
     pub(crate) fn remove(&mut self, now: Time, entity: &Entity, cause: RemovalCause) {
         self.absent.remove(&entity.gid);
-        self.newcomers.remove(&entity.gid);
+        self.late_services.remove(&entity.gid);
         for call in self.open.remove(now, &entity.topic, &RemoteService::of(entity)) {
             if cause == RemovalCause::Replaced && call.first_sent.is_none() {
                 self.open.reopen(now, call);
@@ -133,7 +135,7 @@ impl OutgoingCalls {
             }
         }
         if cause == RemovalCause::CutOff && self.open.services.forwarder(&entity.topic).is_none() {
-            self.answering.retain(|_, (key, _)| **key != *entity.topic);
+            self.awaiting_response.retain(|_, (key, _)| **key != *entity.topic);
         }
         self.send_soon(now);
     }
@@ -143,7 +145,7 @@ impl OutgoingCalls {
         self.absent.insert(service.gid);
     }
 
-    /// Records that the token of an entity is back. The queries that were sent to a service before are lost.
+    /// Records that the token of an entity is back. For a service, repeats the open queries, which were lost.
     pub(crate) fn on_token_returned(&mut self, now: Time, entity: &Entity) {
         if self.absent.remove(&entity.gid) {
             for call in self.open.services.open_calls().filter(|call| *call.group == *entity.topic) {
@@ -152,19 +154,18 @@ impl OutgoingCalls {
         }
     }
 
-    /// Records when a link was last lost.
     pub(crate) fn on_link_lost(&mut self, now: Time, lost: Time) {
         self.attempts.repeat_near_link_loss(now, lost);
     }
 
-    /// Records that the service with this key has pending requests.
+    /// Records that the proxy of the service with this key has requests to take.
     pub(crate) fn on_request(&mut self, key: String) {
-        self.asked.insert(key);
+        self.keys_with_requests.insert(key);
     }
 
     /// Closes a call whose query has ended, or arranges that its request is sent again.
-    pub(crate) fn end_query(&mut self, now: Time, call: CallId, number: QueryNumber, is_settled: bool) {
-        if is_settled {
+    pub(crate) fn end_query(&mut self, now: Time, call: CallId, number: QueryNumber, is_answered: bool) {
+        if is_answered {
             self.open.services.close(call);
             self.attempts.forget(call);
             self.orphans.remove(&call);
@@ -173,13 +174,13 @@ impl OutgoingCalls {
             self.attempts.record_failure(now, call, number);
         }
         if !self.attempts.is_open(call) {
-            self.answering.remove(&call);
+            self.awaiting_response.remove(&call);
         }
     }
 
     /// Takes the new requests. Returns whether any call is due for [`send`](Self::send).
     pub(crate) fn take(&mut self, now: Time) -> bool {
-        for key in std::mem::take(&mut self.asked) {
+        for key in std::mem::take(&mut self.keys_with_requests) {
             if self.open.take_requests(now, &key) {
                 self.open.record_urgent_change();
                 self.send_at = Some(now);
@@ -198,27 +199,31 @@ impl OutgoingCalls {
     /// The clients that have left before their requests were sent, each with the key of its service.
     pub(crate) fn departed_clients(&self, exports: &Exports) -> HashMap<Gid, Arc<str>> {
         let departed = self.open.services.unsent_calls().filter(|call| !exports.knows(&call.info.client));
-        let wanted = departed.filter(|call| call.first_sent.is_none() && !is_result(call));
+        let wanted = departed.filter(|call| call.first_sent.is_none() && !is_get_result(call));
         wanted.map(|call| (call.info.client, call.group.clone())).collect()
     }
 
-    /// Sends the calls that wait. The bridge has announced the graph as it was when they were taken, because a remote
-    /// bridge needs to know their clients. With `has_room` false, the links are too busy.
+    /// Sends the waiting calls, or postpones them if the links are too busy (`has_room` is false). The caller must
+    /// first announce the graph as it was when the calls were taken, because the remote bridge has to know their
+    /// clients.
     pub(crate) fn send(&mut self, now: Time, has_room: bool, callers: &mut Callers, exports: &Exports, inbox: &Inbox) {
         self.open.services.send(now, |services, call| {
             let client = call.info.client;
             let is_repeated = call.first_sent.is_some();
-            let is_wanted = exports.knows(&client) || !is_repeated && !is_result(call);
-            let Some(gid) = exports.client(&client).filter(|_| is_wanted) else {
-                if exports.knows(&client) || is_result(call) {
+            // If the client has left, its request is still sent once, unless it only fetches a result.
+            let is_wanted = exports.knows(&client) || (!is_repeated && !is_get_result(call));
+            let network_gid = if is_wanted { exports.client(&client) } else { None };
+            let Some(gid) = network_gid else {
+                if exports.knows(&client) || is_get_result(call) {
                     return Attempt::GivenUp;
                 }
                 return give_up(call, "its client has left, and it may not have been executed");
             };
-            let is_tracked = !is_result(call) && services.members(&call.group).all(|service| service.site.is_some());
+            let is_deduplicated =
+                !is_get_result(call) && services.members(&call.group).all(|service| service.site.is_some());
             let limit = if call.request.len() > LONG_REQUEST { MAX_FAILURES_OF_LONG } else { MAX_FAILURES };
-            if !is_result(call) {
-                if is_repeated && !is_tracked && !call.may_repeat() {
+            if !is_get_result(call) {
+                if is_repeated && !is_deduplicated && !call.may_repeat() {
                     return give_up(call, "it was lost, or its response was, and rmw_zenoh_cpp would execute it twice");
                 } else if self.attempts.failures(call.id()) >= limit {
                     return give_up(call, "the other side refuses it, or its bridge is too old to take it again");
@@ -229,11 +234,12 @@ impl OutgoingCalls {
             let present = || services.members(&call.group).filter(|service| !self.absent.contains(&service.gid));
             let is_present = present().next().is_some();
             let is_newer =
-                |service: &RemoteService| self.newcomers.get(&service.gid).is_some_and(|at| *at > call.taken);
+                |service: &RemoteService| self.late_services.get(&service.gid).is_some_and(|at| *at > call.taken);
             for newer in present().filter(|service| is_newer(service) && !call.may_repeat()) {
-                // The bridge that has got the request for an older service does not execute it again.
+                // A query reaches all services of the key. A newer one is safe from it only if its bridge has already
+                // received the request for an older service, and so does not execute it again.
                 let is_older_there =
-                    |it: &&RemoteService| is_repeated && is_tracked && it.site == newer.site && !is_newer(it);
+                    |it: &&RemoteService| is_repeated && is_deduplicated && it.site == newer.site && !is_newer(it);
                 if !services.members(&call.group).any(|service| is_older_there(&service)) {
                     return give_up(call, "it would reach a service that is newer than the request");
                 }
@@ -241,22 +247,25 @@ impl OutgoingCalls {
                     return Attempt::Later;
                 }
             }
-            let Some(service) = services.forwarder(&call.group).filter(|_| is_present && has_room) else {
+            if !is_present || !has_room {
                 return Attempt::Later;
-            };
+            }
+            let Some(service) = services.forwarder(&call.group) else { return Attempt::Later };
             if call.taken < now {
-                // Another proxy may have taken the request.
+                // The request was taken in an earlier pass, possibly by another proxy. This proxy must be able to
+                // respond.
                 service.take_over(client);
             }
             let sequence = call.info.sequence;
             let header = CallHeader {
                 attachment: Attachment { sequence, source_timestamp: call.info.source_timestamp, gid },
-                oldest_open: is_tracked.then(|| services.oldest_of(client).map_or(sequence, |it| it.min(sequence))),
-                repeated_after: call.first_sent.filter(|_| is_tracked).map(|sent| now - sent),
+                oldest_open: is_deduplicated
+                    .then(|| services.oldest_of(client).map_or(sequence, |it| it.min(sequence))),
+                repeated_after: call.first_sent.filter(|_| is_deduplicated).map(|sent| now - sent),
             };
             if query::send(callers, inbox, service, call, header, self.attempts.next_number()) {
-                self.attempts.record_sent(now, call.id(), is_tracked || call.may_repeat());
-                self.answering.insert(call.id(), (call.group.clone(), service.clone()));
+                self.attempts.record_sent(now, call.id(), is_deduplicated || call.may_repeat());
+                self.awaiting_response.insert(call.id(), (call.group.clone(), service.clone()));
                 Attempt::Sent
             } else {
                 Attempt::Later
@@ -275,7 +284,7 @@ impl OutgoingCalls {
         self.open.tidy(now, |client| exports.knows(client));
         let open: HashSet<_> = self.open.services.open_calls().map(Call::id).collect();
         self.attempts.retain(|call| open.contains(call) || self.orphans.contains_key(call));
-        self.answering.retain(|call, _| self.attempts.is_open(*call));
+        self.awaiting_response.retain(|call, _| self.attempts.is_open(*call));
     }
 
     pub(crate) fn save_if_due(&mut self, now: Time) {

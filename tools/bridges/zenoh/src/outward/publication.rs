@@ -1,4 +1,6 @@
-//! Sends the messages of one local publisher to the matching subscriptions of one site. Messages go there as a feed.
+//! Sends the messages of one local publisher to the matching subscriptions of one site: as a feed to another bridge, or
+//! as plain samples to `rmw_zenoh_cpp`. Also confirms to the publisher, through the relays, how far the remote
+//! subscriptions have come, so that it can release messages.
 
 use super::sample_sender::{SampleSender, Turn};
 use crate::error::Result;
@@ -22,10 +24,10 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// After this time a publisher that was refused is offered again.
+/// How long after a refusal the feed is offered again.
 const REOFFER_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A reliable message crosses if it is this new, even beyond the depth. So a burst is no loss on a link that is free.
+/// A reliable message that is younger than this is sent even beyond the depth, so an idle link loses no burst.
 const BURST: Duration = Duration::from_millis(20);
 
 const SHARED_QUEUE: &str =
@@ -74,11 +76,10 @@ pub(super) struct Publication {
     must_confirm: bool,
     /// The publisher no longer has to keep the messages up to this sequence number.
     released: u64,
-    /// The key fields of the type were looked up for the feed.
-    has_sought_keys: bool,
-    /// How many dropped messages that no receipt has counted yet are no fault of the link: those that have exceeded the
-    /// receiver's quota, or came before its first answer.
-    dropped_otherwise: u64,
+    has_looked_up_keys: bool,
+    /// How many drops were not caused by the link, and are in no receipt yet: messages that exceeded the receiver's
+    /// quota, or were published before its first answer.
+    dropped_not_by_link: u64,
 }
 
 impl Sending<Id> for Publication {
@@ -91,8 +92,8 @@ impl Sending<Id> for Publication {
             transport: Transport::Unknown,
             must_confirm: false,
             released: 0,
-            has_sought_keys: false,
-            dropped_otherwise: 0,
+            has_looked_up_keys: false,
+            dropped_not_by_link: 0,
         }
     }
 
@@ -113,7 +114,7 @@ impl Publication {
         }
     }
 
-    /// Records that a subscription has left.
+    /// Makes the next `confirm` report the progress again. Call this when a subscription has left.
     pub(super) fn confirm_again(&mut self) {
         self.must_confirm = true;
     }
@@ -207,16 +208,16 @@ impl Publication {
         Traffic::default()
     }
 
-    /// How many of the messages that a receipt counts as dropped the link has held up.
-    pub(super) fn due_to_link(&mut self, dropped: u64) -> u64 {
-        let dropped_otherwise = self.dropped_otherwise.min(dropped);
-        self.dropped_otherwise -= dropped_otherwise;
-        dropped - dropped_otherwise
+    /// Of the `dropped` messages that a receipt reports, returns how many were dropped because the link was too slow.
+    pub(super) fn dropped_by_link(&mut self, dropped: u64) -> u64 {
+        let dropped_not_by_link = self.dropped_not_by_link.min(dropped);
+        self.dropped_not_by_link -= dropped_not_by_link;
+        dropped - dropped_not_by_link
     }
 
     /// Whether `send` has to be called in each pass of the main loop: the transport is not chosen yet, or messages for
     /// `rmw_zenoh_cpp` are waiting, for example for room on the link.
-    pub(super) fn is_held_up(&self) -> bool {
+    pub(super) fn needs_polling(&self) -> bool {
         match &self.transport {
             Transport::Unknown => true,
             Transport::Samples(sender) => sender.cursor.sequence < self.local.progress.head,
@@ -242,7 +243,7 @@ impl Publication {
         {
             self.transport = self.find_transport(turn, destination, exports, relay)?;
             self.must_confirm = true;
-            self.has_sought_keys = false;
+            self.has_looked_up_keys = false;
         }
         self.find_keys(destination);
         let stream = &Ring { progress: &self.local.progress, relay };
@@ -261,9 +262,9 @@ impl Publication {
                 for frame in frames {
                     turn.outbox.send(site, *id, frame, priorities);
                 }
-                self.dropped_otherwise += feed.take_dropped_at_start();
+                self.dropped_not_by_link += feed.take_dropped_at_start();
                 for TooLong { length, longest } in feed.take_too_long() {
-                    self.dropped_otherwise += 1;
+                    self.dropped_not_by_link += 1;
                     turn.outbox.links.rejections.withhold_message(
                         &destination.peer,
                         longest,
@@ -305,10 +306,10 @@ impl Publication {
     /// Gives the feed the key fields of the type, once the publisher turns out to have keys.
     fn find_keys(&mut self, destination: &Destination) {
         let Transport::Feed(_, feed) = &mut self.transport else { return };
-        if !self.local.progress.is_keyed || self.has_sought_keys {
+        if !self.local.progress.is_keyed || self.has_looked_up_keys {
             return;
         }
-        self.has_sought_keys = true;
+        self.has_looked_up_keys = true;
         if let Some(keys) = destination.key_fields() {
             feed.set_keys(Box::new(move |message| keys.key(message)));
         }
@@ -319,7 +320,8 @@ impl Publication {
         later.any(|(reader, _)| relays.get(reader).is_some_and(|relay| history(relay.qos()) == 0))
     }
 
-    /// Which messages have to be sent. As with DDS, KEEP_LAST lets only the newest messages wait.
+    /// Derives from the QoS and the user's policy which messages have to be sent. A stream is complete if all of them
+    /// do. Otherwise, as with KEEP_LAST in DDS, only the newest ones wait, up to the deepest queue of both sides.
     fn limits(&self, policy: &Policy, relays: &Relays<Id>) -> Limits {
         let requested = || self.local.relays(relays).map(Relay::qos);
         let is_reliable = requested().any(|qos| qos.reliability == Reliability::Reliable);
@@ -327,12 +329,13 @@ impl Publication {
             || self.local.progress.journal.is_some()
             || requested().any(is_lossless);
         let is_complete = policy.congestion == Some(Congestion::Block)
-            || is_reliable && keeps_all && !policy.drops()
-            || is_lossless(&self.local.qos) && requested().any(is_lossless);
-        let offered = Some(&self.local.qos).filter(|_| is_reliable && !policy.drops());
+            || (is_reliable && keeps_all && !policy.drops())
+            || (is_lossless(&self.local.qos) && requested().any(is_lossless));
+        let offered = (is_reliable && !policy.drops()).then_some(&self.local.qos);
         let deepest = requested().chain(offered).map(|qos| kept(qos.history, qos.depth)).max();
-        let newest = history(&self.local.qos).max(deepest.filter(|_| !policy.is_limited()).unwrap_or(1).into());
-        let newest = (!is_complete).then_some(newest);
+        let depth = if policy.is_limited() { 1 } else { deepest.unwrap_or(1) };
+        let newest = (!is_complete).then_some(history(&self.local.qos).max(depth.into()));
+        // The depth that would apply if this were the only subscription.
         let wanted_alone = |qos: &Qos| {
             let offered = offered.filter(|_| qos.reliability == Reliability::Reliable);
             offered.into_iter().chain([qos]).map(|qos| u64::from(kept(qos.history, qos.depth))).max()
@@ -377,12 +380,13 @@ impl Publication {
         if destination.site.is_some() {
             let id = frame::id(&token::gid(&sender.token));
             let origin = self.local.progress.journal.unwrap_or(id) as u32;
-            let (offer, round) = (Offer { token: sender.token, origin, lease: None }, RandomState::new().hash_one(()));
+            let offer = Offer { token: sender.token, origin, lease: None };
+            let round = RandomState::new().hash_one(());
             return Ok(Transport::Feed(id, Box::new(FeedSender::new(offer, self.local.qos, self.days, round as u32))));
         }
         let stream = Ring { progress: &self.local.progress, relay };
-        let is_awaited = self.local.relays(turn.relays).any(|relay| history(relay.qos()) > 0);
-        if is_awaited && kept > 0 && turn.budget.policy.is_limited() {
+        let wants_history = self.local.relays(turn.relays).any(|relay| history(relay.qos()) > 0);
+        if wants_history && kept > 0 && turn.budget.policy.is_limited() {
             turn.outbox.links.warn_once(format!(
                 "{:?}: a subscription on rmw_zenoh_cpp fetches the history, which rate= and bytes= do not limit",
                 destination.name
@@ -393,7 +397,7 @@ impl Publication {
             (&destination.key, sender),
             &stream,
             joined,
-            is_awaited,
+            wants_history,
         )?)))
     }
 

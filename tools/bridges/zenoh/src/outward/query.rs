@@ -20,7 +20,7 @@ use zenoh::sample::{Locality, SourceInfo};
 use zenoh::{Session, Wait};
 use zenoh_buffers::{ZBuf, ZSlice};
 
-/// After this time the result of an action is asked for again.
+/// The time-out of a query for an action's result. The request is then sent again.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 
 /// The thread that is passing a request to Zenoh. If that thread ends the query, Zenoh had no route and sent nothing.
@@ -37,7 +37,7 @@ struct Query {
     /// Weak, because Zenoh ends some queries only after hours. The proxy would accept requests until then.
     service: Weak<Service>,
     /// The client has its response, or the remote side has said that none will come.
-    is_settled: AtomicBool,
+    is_answered: AtomicBool,
     sender: Weak<Sender>,
     inbox: Inbox,
     _session: Arc<Session>,
@@ -55,13 +55,13 @@ pub(super) fn send(
 ) -> bool {
     let key = &call.group;
     let sender = Arc::new(Sender { thread: std::thread::current().id(), has_no_route: false.into() });
-    let asked = callers.next().and_then(|session| {
+    let outcome = callers.next().and_then(|session| {
         let query = Query {
             call: call.id(),
             number,
             key: key.clone(),
             service: Arc::downgrade(service),
-            is_settled: false.into(),
+            is_answered: false.into(),
             sender: Arc::downgrade(&sender),
             inbox: inbox.clone(),
             _session: session.clone(),
@@ -81,10 +81,10 @@ pub(super) fn send(
             .callback(move |reply| query.answer(reply))
             .wait()
     });
-    if let Err(reason) = &asked {
+    if let Err(reason) = &outcome {
         log::warn!("cannot pass on a request to {key:?}: {reason}");
     }
-    asked.is_ok() && !sender.has_no_route.load(Ordering::Relaxed)
+    outcome.is_ok() && !sender.has_no_route.load(Ordering::Relaxed)
 }
 
 /// The name that the services with this Zenoh key have on the network.
@@ -100,34 +100,34 @@ impl Query {
     /// Gives a response to the client that asked.
     fn answer(&self, reply: Reply) {
         let (key, (client, sequence)) = (&self.key, self.call);
-        let is_settled = match reply.into_result() {
+        let is_answered = match reply.into_result() {
             Ok(response) => {
                 let Some(response) = Arrived::new(response.payload(), None) else { return };
                 let Some(service) = self.service.upgrade() else { return };
                 let sent = service.respond(client, sequence, &response);
                 let sent = sent.inspect_err(|reason| log::warn!("cannot pass on a response of {key:?}: {reason}"));
-                // A response that has found no room is asked for again.
+                // If shared memory had no room for the response, the call stays open, and its request is repeated.
                 !sent.is_err_and(|reason| reason.kind() == ErrorKind::BadAlloc)
             }
             Err(error) => {
                 let reason = error.payload().try_to_string().unwrap_or_default();
-                let is_settled = !asks_for_result(key) || reason == TOO_LONG;
-                if is_settled && reason != ALREADY_ANSWERED {
+                let is_answered = !asks_for_result(key) || reason == TOO_LONG;
+                if is_answered && reason != ALREADY_ANSWERED {
                     warn_of_no_response(key, &reason.escape_debug().to_string());
                 }
-                is_settled
+                is_answered
             }
         };
-        self.is_settled.fetch_or(is_settled, Ordering::Relaxed);
+        self.is_answered.fetch_or(is_answered, Ordering::Relaxed);
     }
 }
 
 impl Drop for Query {
     fn drop(&mut self) {
-        let is_settled = *self.is_settled.get_mut();
+        let is_answered = *self.is_answered.get_mut();
         match self.sender.upgrade().filter(|sender| sender.thread == std::thread::current().id()) {
-            Some(sender) if !is_settled => sender.has_no_route.store(true, Ordering::Relaxed),
-            _ => self.inbox.send(Event::QueryEnded { call: self.call, number: self.number, is_settled }),
+            Some(sender) if !is_answered => sender.has_no_route.store(true, Ordering::Relaxed),
+            _ => self.inbox.send(Event::QueryEnded { call: self.call, number: self.number, is_answered }),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Sends one topic to one site. Each remote subscription has a relay, but each message crosses the network only once.
+//! Sends one topic to one site. Each remote subscription has a relay, and each local publisher a `Publication`, so a
+//! message crosses the network only once. The publishers take turns at using the topic's rate limits.
 
 use super::publication::{Destination, Publication};
 use super::sample_sender::Turn;
@@ -54,10 +55,10 @@ pub(super) struct Route {
     is_new: bool,
     counter: Counter,
     losses: Losses,
-    /// How many messages of ended publishers were dropped unread, and no feed has reported to the site yet.
+    /// How many messages of destroyed publishers were dropped unread, and have not been reported to the site yet.
     unsent_losses: u64,
     due: Option<Time>,
-    is_held_up: bool,
+    needs_polling: bool,
 }
 
 impl Route {
@@ -74,7 +75,7 @@ impl Route {
             losses: Losses::default(),
             unsent_losses: 0,
             due: None,
-            is_held_up: false,
+            needs_polling: false,
         }
     }
 
@@ -118,7 +119,6 @@ impl Route {
         !self.outbound.relays.is_empty()
     }
 
-    /// Records whether a subscription is `absent`.
     pub(super) fn set_absent(&mut self, reader: Id, is_absent: bool) {
         if is_absent && self.outbound.relays.contains_key(&reader) {
             self.absent.insert(reader);
@@ -130,7 +130,7 @@ impl Route {
 
     /// Whether no message waits to be read, or to be sent to `rmw_zenoh_cpp`.
     pub(super) fn is_drained(&self) -> bool {
-        !self.outbound.has_changes() && !self.outbound.publications.values().any(Publication::is_held_up)
+        !self.outbound.has_changes() && !self.outbound.publications.values().any(Publication::needs_polling)
     }
 
     pub(super) fn progress(&self) -> RouteProgress {
@@ -158,13 +158,12 @@ impl Route {
         self.feeds().any(|own| own == feed)
     }
 
-    /// Handles a frame from the bridge that receives a feed.
     pub(super) fn on_frame(&mut self, now: Time, frame: Frame, path: &mut Path, links: &Links) {
         if let Some(publication) =
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
         {
             let confirmed = publication.on_frame(now, frame, &self.outbound.relays, path);
-            let replaced = publication.due_to_link(confirmed.dropped);
+            let replaced = publication.dropped_by_link(confirmed.dropped);
             self.counter.add(confirmed);
             if replaced > 0 {
                 self.report_replaced(now, replaced, links);
@@ -189,14 +188,14 @@ impl Route {
     pub(super) fn forward(&mut self, outbox: &Outbox, exports: &Exports, paths: &mut Paths) -> Result<Option<Time>> {
         let has_progress = self.read_progress()?;
         self.unsent_losses += self.outbound.report_losses(now(), &self.destination.name, &self.counter);
-        // The next `send` may end the last feed, or begin the first one.
+        // Try both before and after `send`, which may end the last feed or begin the first one.
         self.send_losses();
         self.report_ended_publishers(exports);
-        if !has_progress && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
+        if !has_progress && !self.needs_polling && self.due.is_none_or(|due| due > now()) {
             return Ok(self.due);
         }
         self.due = None;
-        self.is_held_up = false;
+        self.needs_polling = false;
         if !self.has_no_receiver() {
             self.send(now(), outbox, exports, paths.entry(self.destination.site).or_default());
             self.send_losses();
@@ -213,6 +212,7 @@ impl Route {
         // duplicates if they came later.
         let journals: Vec<_> = self.outbound.publications.values().filter_map(Publication::journal).collect();
         let is_successor = |(journal, base)| journals.iter().any(|earlier| earlier.0 == journal && earlier.1 < base);
+        // Round robin: first the publishers after `last`, then the others.
         for is_after_last in [true, false] {
             for (gid, publication) in
                 self.outbound.publications.iter_mut().filter(|(gid, _)| (**gid > last) == is_after_last)
@@ -223,7 +223,7 @@ impl Route {
                 }
                 let spent = turn.budget.spent_until(now);
                 let next = publication.send(&mut turn, &self.destination, exports);
-                self.is_held_up |= next.is_ok() && publication.is_held_up();
+                self.needs_polling |= next.is_ok() && publication.needs_polling();
                 let next = next.inspect_err(|reason| log::warn!("cannot send {:?}: {reason}", self.destination.name));
                 self.due = least([self.due, next.unwrap_or(Some(now + RETRY_INTERVAL))]);
                 if turn.budget.spent_until(now) != spent {
@@ -233,8 +233,8 @@ impl Route {
         }
     }
 
-    /// Gives the unsent losses to one of the feeds. An ended publisher's feed is preferred, because a late joiner would
-    /// take the losses of a live publisher for missing history.
+    /// Has one of the feeds report `unsent_losses`. A destroyed publisher's feed is preferred, because a late joiner
+    /// would mistake the losses of a live publisher for missing history.
     fn send_losses(&mut self) {
         if self.unsent_losses == 0 {
             return;
@@ -247,7 +247,8 @@ impl Route {
         }
     }
 
-    /// Reports the publishers that an earlier bridge has read, and that have ended before this bridge could go on.
+    /// Warns, once, if a publisher in the inherited checkpoint was destroyed before this bridge could continue its
+    /// feed.
     fn report_ended_publishers(&mut self, exports: &Exports) {
         let has_ended = |gid: &Gid| !exports.knows(gid) && !self.outbound.publications.contains_key(gid);
         if std::mem::take(&mut self.is_new) && self.inherited.arrived.keys().any(has_ended) {

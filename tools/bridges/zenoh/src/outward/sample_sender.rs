@@ -46,7 +46,7 @@ pub(super) struct Turn<'a> {
 
 pub(super) struct SampleSender {
     pub(super) cursor: Cursor,
-    /// The first message that has waited notably, since the caller last took this.
+    /// The first message that was older than `NOTABLE_WAIT` when it was read. The caller takes this value to warn.
     pub(super) first_late: Option<u64>,
     sender: ExportedPublisher,
     key: KeyExpr<'static>,
@@ -58,14 +58,14 @@ pub(super) struct SampleSender {
 }
 
 impl SampleSender {
-    /// `bound` is the last message before the subscriptions joined: earlier ones are history. `is_awaited` means that a
-    /// subscription is going to request the history.
+    /// `bound` is the last message before the subscriptions joined: earlier ones are history. `wants_history` means
+    /// that a subscription is going to request the history.
     pub(super) fn new(
         turn: &Turn<'_>,
         (key, sender): (&str, ExportedPublisher),
         stream: &impl Stream,
         bound: u64,
-        is_awaited: bool,
+        wants_history: bool,
     ) -> Result<Self> {
         let key = KeyExpr::try_from(key.to_owned()).map_err(link("its name is no key of Zenoh"))?;
         let (cursor, priorities) = (Cursor::without_days(bound), priorities(&turn.budget.policy, false));
@@ -75,7 +75,7 @@ impl SampleSender {
             for message in &kept {
                 turn.counter.add(Traffic::message(message.payload.len()));
             }
-            new.until = (is_awaited && !kept.is_empty()).then(|| turn.now + HISTORY_REQUEST_TIMEOUT);
+            new.until = (wants_history && !kept.is_empty()).then(|| turn.now + HISTORY_REQUEST_TIMEOUT);
             let latched = Latched::new(&turn.outbox.session, &new.key, new.sender.source, depth as usize, kept);
             new.latched = Some(latched.map_err(link("its history cannot be offered"))?);
             // Use the priority of query replies, so that live messages cannot overtake the history.
@@ -102,15 +102,17 @@ impl SampleSender {
     /// room again.
     pub(super) fn send(&mut self, turn: &mut Turn<'_>, stream: &impl Stream, limits: &Limits) -> Result<Option<Time>> {
         let now = turn.now;
-        self.until.take_if(|until| *until <= now || self.latched.iter().any(|latched| latched.answered() > 0));
+        let was_requested = || self.latched.as_ref().is_some_and(|latched| latched.answered() > 0);
+        self.until.take_if(|until| *until <= now || was_requested());
         if self.until.is_some() {
             return Ok(Some(now + POLL));
         }
         let may_drop = limits.newest.is_some() && (limits.is_best_effort || turn.budget.policy.drops());
         let has_room = self.cursor.sequence < stream.head() && turn.outbox.has_room(self.priorities.short, may_drop);
         let mut bytes = 0;
-        for _ in (0..MAX_MESSAGES_PER_TURN).filter(|_| has_room) {
-            if self.cursor.sequence >= stream.head()
+        for _ in 0..MAX_MESSAGES_PER_TURN {
+            if !has_room
+                || self.cursor.sequence >= stream.head()
                 || bytes >= MAX_BYTES_PER_TURN
                 || turn.budget.spent_until(now).is_some()
             {

@@ -1,4 +1,5 @@
-//! All topics that have a subscription on the network. A route sends one topic to one site.
+//! Keeps a `Route` for each topic and site that has a remote subscription, dispatches the receivers' frames to the
+//! routes, and saves their progress in checkpoints.
 
 use super::publication::Destination;
 use super::route::{Paths, Route, RouteProgress};
@@ -32,8 +33,7 @@ type Checkpoint = HashMap<String, RouteProgress>;
 pub(crate) struct Senders {
     /// The routes, by site and Zenoh key.
     routes: HashMap<(Option<Site>, String), Route>,
-    /// Maps a feed to the key of its route, because searching all routes for each frame from a receiver would be too
-    /// slow.
+    /// Caches the key of each feed's route, because searching all routes for each frame would be too slow.
     feeds: HashMap<Id, String>,
     paths: Paths,
     /// For each site with routes: the checkpoint entries that no route has used yet, and when the checkpoint was read.
@@ -47,12 +47,15 @@ fn route_key(subscription: &Entity) -> (Option<Site>, String) {
     (subscription.site(), subscription.topic.clone())
 }
 
-/// Applies the user's topic settings for the name of the route's site, or pauses the route if the site is not
-/// reachable.
+/// Applies the user's topic settings for the route's site, or pauses the route if the site is not reachable.
 fn update_policy(route: &mut Route, settings: &[TopicSetting], sites: &Sites) {
-    let to = route.destination.site.map_or(Some(None), |site| sites.name(site).map(Some));
+    let name = &route.destination.name;
+    let policy = match route.destination.site {
+        Some(site) => sites.name(site).map(|bridge| Policy::of(settings, name, Some(bridge))),
+        None => Some(Policy::of(settings, name, None)),
+    };
     route.destination.peer = route.destination.site.map(|site| sites.describe(site)).unwrap_or_default();
-    route.set_policy(to.map(|to| Policy::of(settings, &route.destination.name, to)));
+    route.set_policy(policy);
 }
 
 impl Senders {
@@ -114,7 +117,6 @@ impl Senders {
         }
     }
 
-    /// Handles a frame from the receiver of a feed.
     pub(crate) fn on_frame(&mut self, now: Time, frame: Frame, outbox: &Outbox) {
         let (site, feed) = (Some(frame.from), frame.feed);
         let mut candidates = self.routes.iter().filter(|((of, _), route)| *of == site && route.has_feed(feed));
@@ -125,13 +127,12 @@ impl Senders {
         route.on_frame(now, frame, self.paths.entry(site).or_default(), &outbox.links);
     }
 
-    /// Sends the new messages of all topics, and returns the time at which to call again.
     pub(crate) fn forward(&mut self, outbox: &Outbox, exports: &Exports) -> Result<Option<Time>> {
         let mut routes = self.routes.values_mut();
         routes.try_fold(None, |next, route| Ok(least([next, route.forward(outbox, exports, &mut self.paths)?])))
     }
 
-    /// The sites for whose answers a feed waits.
+    /// The sites from which a feed is awaiting an answer.
     pub(crate) fn awaited_sites(&self) -> HashMap<Site, Wait> {
         let mut waits = HashMap::new();
         for route in self.routes.values() {

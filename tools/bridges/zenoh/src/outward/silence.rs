@@ -1,9 +1,9 @@
 //! Finds the sites that have stopped answering, long before their links time out, and notices when they answer again.
 //!
-//! A missing receipt proves nothing, because a long message may be on its way. So the site gets an urgent probe over
-//! TCP. While that is unanswered, the site is also probed over UDP. TCP doubles its pauses during a dropout, so
-//! datagrams get through first, and the feeds then fall back to UDP until TCP has caught up. The probes go from end to
-//! end, so the dropout may be on any link of the way.
+//! A missing receipt proves nothing, because a long message may be on its way. So the site first gets an urgent probe
+//! over TCP, and then probes over UDP while that is unanswered. TCP backs off exponentially during a dropout, so
+//! datagrams get through first, and the feeds then use UDP until TCP has caught up. The probes go from end to end, so
+//! they detect a dropout on any link of the path.
 
 use crate::format::frame::{Id, Site, TCP_PROBE, UDP_PROBE};
 use shoal_bridge_core::time::Time;
@@ -14,19 +14,19 @@ use std::time::Duration;
 /// How often the feeds are checked, as long as they wait for answers. Probes are repeated at every second check.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// A site is probed when a receipt takes this much longer than a round trip, and over UDP when the answer does.
+/// The TCP probe is sent when a receipt is this much later than a round trip, and UDP probes when its answer is too.
 const PROBE_AFTER: Duration = Duration::from_millis(150);
 
 /// A site counts as silent when no frame has come from it for this long while it is probed.
 const SILENT_AFTER: Duration = Duration::from_millis(350);
 
-/// An answer that comes after the next probe doubles the time between probes, up to this one.
+/// The time between probes doubles, up to this limit, whenever an answer arrives only after the next probe was sent.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// So many datagrams in a row that get no answer show a dropout, and not merely a packet that TCP has to repeat.
+/// This many unanswered UDP probes in a row mean a dropout, and not merely a packet that TCP has to retransmit.
 const DROPOUT_PROBES: u32 = 3;
 
-/// The probe over TCP is lost only if its link ends, so it is repeated with one datagram in so many.
+/// The TCP probe is lost only if its link ends, so it is repeated only once per this many UDP probes.
 const DATAGRAMS_PER_REPETITION: u32 = 8;
 
 /// The oldest unanswered frame to a site.
@@ -35,7 +35,7 @@ pub(crate) struct Wait {
     pub(crate) round_trip: Duration,
 }
 
-/// The probes to a site that TCP has not answered.
+/// The state of a site whose TCP probe is unanswered.
 struct Probing {
     /// When the probing began, or a frame came.
     last_frame: Time,
@@ -62,8 +62,9 @@ pub(crate) struct SilenceDetector {
 }
 
 impl SilenceDetector {
-    /// Records a frame. `answer` has its feed and round if it can answer a probe: the site's own probes have the same
-    /// numbers. If feeds have waited for this answer, returns which of them have to use UDP.
+    /// Records a frame from a site. `answer` has its feed and round only if its type answers a probe, because the
+    /// site's own probes use the same IDs. If the feeds have waited for this answer, returns which of them must use
+    /// UDP.
     pub(crate) fn on_frame(&mut self, now: Time, from: Site, answer: Option<(Id, u32)>) -> Option<UdpFallback> {
         let probing = self.probed.get_mut(&from)?;
         probing.last_frame = now;

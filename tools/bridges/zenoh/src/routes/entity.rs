@@ -1,4 +1,4 @@
-//! A remote node or endpoint.
+//! A remote node or endpoint, as its liveliness token describes it.
 
 use crate::format::frame::{self, Id, Site};
 use crate::format::token::{EndpointToken, Token};
@@ -8,7 +8,6 @@ use shoal_rmw::{Gid, Kind, Node, Qos, Reliability};
 use std::sync::Arc;
 use std::time::Instant;
 
-/// A remote node or endpoint, as its liveliness token describes it.
 pub(crate) struct Entity {
     pub(crate) gid: Gid,
     /// The Zenoh key of the endpoint's messages. It is empty for a node.
@@ -59,15 +58,14 @@ impl Entity {
         Some((self.token.endpoint.as_ref()?, requested))
     }
 
-    /// Whether the local endpoint that represents this entity stays in the domain for a while after the token is
-    /// withdrawn.
+    /// Whether the proxy stays for a while after the token is withdrawn.
     pub(crate) fn lingers(&self) -> bool {
-        let endpoint = self.token.endpoint.as_ref().filter(|_| self.node.is_some());
-        endpoint.is_some_and(|endpoint| match endpoint.kind {
+        let (Some(endpoint), Some(_)) = (&self.token.endpoint, &self.node) else { return false };
+        match endpoint.kind {
             Kind::Publisher | Kind::Service => true,
             Kind::Subscription => self.site().is_some() || endpoint.qos.reliability == Reliability::Reliable,
             Kind::Client => self.site().is_some(),
             Kind::Node => false,
-        })
+        }
     }
 }

@@ -18,7 +18,7 @@ use zenoh::liveliness::LivelinessToken;
 use zenoh::session::{EntityGlobalId, ZenohId};
 use zenoh::{Session, Wait};
 
-/// The node name that is used for an endpoint which has left again before the bridge saw it in the graph.
+/// The node name of an endpoint that was destroyed before the bridge saw it in the graph.
 const UNKNOWN_NODE: &str = "_unknown";
 
 /// A client that has left is announced for this long after its last request was sent.
@@ -26,7 +26,7 @@ const DEPARTED_LINGER: Duration = Duration::from_secs(10);
 
 /// A client that has left before its requests were sent. A remote bridge executes only requests of announced clients.
 struct DepartedClient {
-    /// On the network.
+    /// The client's GID on the network.
     gid: Gid,
     _token: LivelinessToken,
     until: Time,
@@ -39,6 +39,12 @@ pub(crate) struct ExportedPublisher {
     /// Zenoh's ID for the publisher. It consists of the publisher's context ID and its number in that context.
     pub(crate) source: EntityGlobalId,
     pub(crate) qos: Qos,
+}
+
+/// The context ID in a local GID, and the endpoint's number in that context.
+fn split_gid(gid: &Gid) -> (u64, u32) {
+    let bits = u128::from_le_bytes(gid.0);
+    (bits as u64, (bits >> 64) as u32)
 }
 
 /// The local entities that the bridge announces to the network.
@@ -54,7 +60,7 @@ pub(crate) struct Exports {
     view: View,
     hashes: TypeHashes,
     /// The network has endpoints without type hashes, so each topic and service also gets a key without a hash.
-    pub(crate) meets_humble: bool,
+    pub(crate) has_humble_peer: bool,
     /// The subscriptions of the domain, by the keys of their topics.
     pub(crate) read: HashMap<String, Vec<LocalSubscription>>,
     /// The QoS of the domain's publishers, by the names of their topics.
@@ -88,7 +94,7 @@ impl Exports {
         for (entity, token) in own {
             let Some(endpoint) = &token.endpoint else { continue };
             let humble =
-                self.meets_humble.then(|| EndpointToken { type_hash: TypeHash::default(), ..endpoint.clone() });
+                self.has_humble_peer.then(|| EndpointToken { type_hash: TypeHash::default(), ..endpoint.clone() });
             let keys = humble.iter().chain([endpoint]).map(|endpoint| tokens::key(view, endpoint));
             match entity.kind {
                 Kind::Service => self.served.extend(keys),
@@ -105,7 +111,7 @@ impl Exports {
             if view.namespace.as_str().is_some() && endpoint.name == entity.name {
                 self.not_namespaced.insert(entity.name.clone());
             }
-            if self.meets_humble {
+            if self.has_humble_peer {
                 self.hashes.record(entity);
             }
         }
@@ -134,18 +140,11 @@ impl Exports {
             client.until = until;
             return;
         }
-        if !self.is_unknown_but_allowed(&gid, None) {
+        if !self.is_unseen_but_allowed(&gid, None) {
             return;
         }
-        let (context, number) = (u128::from_le_bytes(gid.0) as u64, (u128::from_le_bytes(gid.0) >> 64) as u32);
-        let node = NodeToken {
-            session: session_name(context),
-            id: "0".into(),
-            namespace: "/".into(),
-            name: UNKNOWN_NODE.into(),
-            site: Some(self.site),
-            ..service.node.clone()
-        };
+        let (context, number) = split_gid(&gid);
+        let node = self.unknown_node(context, &service.node);
         let client = |service: EndpointToken| EndpointToken { id: number.to_string(), kind: Kind::Client, ..service };
         let key = Token { node, endpoint: service.endpoint.clone().map(client) }.to_key();
         match session.liveliness().declare_token(key.clone()).wait() {
@@ -195,10 +194,21 @@ impl Exports {
         self.known.contains(gid)
     }
 
-    /// Whether the endpoint left before the bridge saw it in the graph, and its messages may be forwarded all the same.
-    /// They may not if the rules depend on the endpoint's node, which is unknown. `topic` is a publisher's topic, with its
-    /// name on the network.
-    fn is_unknown_but_allowed(&self, gid: &Gid, topic: Option<&str>) -> bool {
+    /// A placeholder for an endpoint's unknown node. `peer` supplies the domain and the enclave.
+    fn unknown_node(&self, context: u64, peer: &NodeToken) -> NodeToken {
+        NodeToken {
+            session: session_name(context),
+            id: "0".into(),
+            namespace: "/".into(),
+            name: UNKNOWN_NODE.into(),
+            site: Some(self.site),
+            ..peer.clone()
+        }
+    }
+
+    /// Whether the endpoint left before the bridge saw it in the graph, and its messages may still be forwarded: no
+    /// rule depends on its node, which is unknown. `topic` is a publisher's topic, as it is named on the network.
+    fn is_unseen_but_allowed(&self, gid: &Gid, topic: Option<&str>) -> bool {
         let (rules, topic) = (&self.view.rules, topic.and_then(|topic| self.view.to_domain(Kind::Publisher, topic)));
         !topic.map_or(rules.are_about_nodes(), |topic| rules.depend_on_node(&topic)) && !self.knows(gid)
     }
@@ -207,22 +217,21 @@ impl Exports {
     pub(crate) fn client(&self, gid: &Gid) -> Option<Gid> {
         let announced = self.announced.get(gid).map(|(key, _)| token::gid(key));
         let departed = || self.departed.get(gid).map(|client| client.gid);
-        announced.or_else(departed).or(self.is_unknown_but_allowed(gid, None).then_some(*gid))
+        announced.or_else(departed).or(self.is_unseen_but_allowed(gid, None).then_some(*gid))
     }
 
     /// Finds a local publisher by its GID. `reader` is the token of a matching remote subscription. `None`: the rules
     /// hide the publisher.
     pub(crate) fn sender(&self, gid: &Gid, reader: &Token, qos: Qos) -> Option<ExportedPublisher> {
-        let (context, number) = (u128::from_le_bytes(gid.0) as u64, (u128::from_le_bytes(gid.0) >> 64) as u32);
+        let (context, number) = split_gid(gid);
         let unknown_token = || {
-            let (session, id, site) = (session_name(context), number.to_string(), Some(self.site));
-            let endpoint = reader.endpoint.clone().map(|of| EndpointToken { id, kind: Kind::Publisher, qos, ..of });
-            let (id, namespace, name) = ("0".into(), "/".into(), UNKNOWN_NODE.into());
-            Token { node: NodeToken { session, id, namespace, name, site, ..reader.node.clone() }, endpoint }.to_key()
+            let publisher = |of| EndpointToken { id: number.to_string(), kind: Kind::Publisher, qos, ..of };
+            let endpoint = reader.endpoint.clone().map(publisher);
+            Token { node: self.unknown_node(context, &reader.node), endpoint }.to_key()
         };
         let topic = reader.endpoint.as_ref().map(|endpoint| endpoint.name.as_str());
         let announced = self.announced.get(gid).map(|(key, _)| key.clone());
-        let token = announced.or_else(|| self.is_unknown_but_allowed(gid, topic).then(unknown_token))?;
+        let token = announced.or_else(|| self.is_unseen_but_allowed(gid, topic).then(unknown_token))?;
         let source = EntityGlobalId::new(ZenohId::try_from(&gid.0[..8]).unwrap_or_default(), number);
         Some(ExportedPublisher { gid: token::gid(&token), token, source, qos })
     }

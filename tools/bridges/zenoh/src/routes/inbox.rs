@@ -4,7 +4,6 @@ use crate::format::frame::{Frame, Id};
 use shoal_bridge_core::local::services::CallId;
 use zenoh::query::Query;
 
-/// Something for the loop to do.
 pub(crate) enum Event {
     /// The token of a remote entity has appeared or disappeared.
     Token {
@@ -30,14 +29,14 @@ pub(crate) enum Event {
     /// A remote client calls a local service.
     Request(Query),
     /// A local client calls the remote service with this key.
-    Asked(String),
+    LocalRequest(String),
     /// The query that carried a local client's request has ended.
     QueryEnded {
         call: CallId,
         /// Tells the queries of one call apart.
         number: u64,
         /// The client has its response, or the remote side has said that none will come.
-        is_settled: bool,
+        is_answered: bool,
     },
 }
 

@@ -69,7 +69,6 @@ impl Nodes {
         self.first.is_some_and(|first| first < own_context) && !self.own.contains(&identity(node))
     }
 
-    /// How many nodes this bridge represents.
     pub(crate) fn count(&self) -> usize {
         self.proxies.values().filter(|node| node.strong_count() > 0).count()
     }

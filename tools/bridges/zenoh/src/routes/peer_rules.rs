@@ -1,7 +1,7 @@
-//! Enforces the user's allow and deny rules for the peer of one link on each Zenoh message of that link.
+//! Enforces the user's allow and deny rules that name a peer, on each Zenoh message of that peer's link.
 //!
-//! Zenoh does not report through which link a message has come, and a peer may put any sender into its messages. So
-//! rules that name a certificate are checked in the gateway.
+//! Zenoh does not report through which link a message has come, and a peer can forge the sender of its messages. So
+//! these rules run as a filter in the gateway, which knows each link's certificate.
 
 use crate::format::frame::{self, Frame, FrameBody, Id};
 use crate::format::names::parse_data_key;
@@ -46,7 +46,7 @@ pub(crate) fn filters(view: &View, links: &Arc<Links>) -> Filters {
 impl PeerRules {
     fn permit(&mut self, direction: Direction, subject: Subject<'_>) -> bool {
         match subject {
-            Subject::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
+            Subject::Token(key) => (!token::is_token(key) && !key.contains('*')) || self.permit_token(direction, key),
             Subject::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
             Subject::Query(key) | Subject::Reply(key) if key.starts_with("@/") => key.ends_with("/router/clock"),
@@ -67,7 +67,9 @@ impl PeerRules {
                     self.feeds.clear();
                 }
                 let passes = is_genuine && self.permit_token(direction, &offer.token);
-                self.feeds.extend(passes.then_some((direction, feed)));
+                if passes {
+                    self.feeds.insert((direction, feed));
+                }
                 passes
             }
             FrameBody::Entries(_) | FrameBody::Alive(_) => self.feeds.contains(&(direction, feed)),

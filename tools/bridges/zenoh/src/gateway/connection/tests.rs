@@ -58,8 +58,8 @@ fn a_new_link_that_exceeds_its_quota_is_counted_again_later_without_another_refu
     for kind in [WhatAmI::Router, WhatAmI::Client] {
         with_link(kind, |link| {
             assert!(announce(link, "a") && !announce(link, "b"));
-            assert!(!recounts(link, link.begun + MAX_SETTLING_TIME - TICK));
-            assert_eq!(recounts(link, Instant::now() + MAX_SETTLING_TIME), kind == WhatAmI::Router);
+            assert!(!recounts(link, link.begun + MAX_STARTUP_TIME - TICK));
+            assert_eq!(recounts(link, Instant::now() + MAX_STARTUP_TIME), kind == WhatAmI::Router);
         });
     }
 }
@@ -67,7 +67,7 @@ fn a_new_link_that_exceeds_its_quota_is_counted_again_later_without_another_refu
 #[test]
 fn an_old_link_is_counted_again_as_soon_as_it_exceeds_its_quota() {
     with_link(WhatAmI::Router, |link| {
-        assert!(announce(link, "a") && !recounts(link, Instant::now() + 2 * MAX_SETTLING_TIME));
+        assert!(announce(link, "a") && !recounts(link, Instant::now() + 2 * MAX_STARTUP_TIME));
         assert!(!announce(link, "b") && recounts(link, Instant::now()));
     });
 }
