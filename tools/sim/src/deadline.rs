@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 /// How often the CPU time is read.
 const PERIOD: Duration = Duration::from_millis(200);
 
-/// Both times are in nanoseconds. `--timeout` and `--cpu-timeout` replace them.
+/// The limits of one run, in nanoseconds. `--timeout` and `--cpu-timeout` override them.
 #[derive(Clone, Copy, Default)]
 pub struct Deadline {
-    /// Virtual time. The time during which a delay holds a thread does not count.
+    /// The limit of virtual time. Time during which an injected delay holds a thread does not count.
     time: Option<u64>,
     cpu_time: Option<u64>,
 }
@@ -23,13 +23,14 @@ impl Deadline {
         options.duration.map_or(generous, |_| Self::default())
     }
 
-    /// For runs that are variants of this one. They may wait for a timeout of the test, and switches are expensive.
+    /// For variants of `run`. The margins are wide: a variant may wait for a test's timeout, and switches cost CPU
+    /// time.
     pub fn like(run: &Outcome) -> Self {
         let cpu_seconds = (20.0 * (run.command_cpu_seconds + run.supervisor_cpu_seconds)).ceil() as u64 + 20;
         Self { time: Some(5 * (run.end - START) + 120 * SECOND), cpu_time: Some(cpu_seconds * SECOND) }
     }
 
-    /// The deadline of the seeds. A run that has failed may have ended early, so it does not show the usual length.
+    /// The deadline of the seeds, from the run without a seed. If that has failed, it does not show the usual length.
     pub fn after_undisturbed(run: &Outcome, options: &Options) -> Self {
         match run.status {
             0 => Self::like(run),
@@ -62,7 +63,10 @@ impl Watchdog {
         if now >= self.end(held) {
             return Some(Reason::Timeout(self.end(held) - START));
         }
-        let limit = self.deadline.cpu_time.filter(|_| self.last_reading.elapsed() >= PERIOD)?;
+        let limit = self.deadline.cpu_time?;
+        if self.last_reading.elapsed() < PERIOD {
+            return None;
+        }
         self.last_reading = Instant::now();
         (cpu_time().as_nanos() >= limit.into()).then_some(Reason::CpuTimeout(limit))
     }

@@ -1,7 +1,7 @@
 //! The folders of a run, and the files that the supervisor writes there.
 //!
-//! The paths have the same length in each run, because a longer path would move what a process allocates. `TMPDIR` even
-//! has the same name, because that name enters hashes and sorted lists.
+//! The paths have the same length in each run, because a longer path would shift the addresses of a process's
+//! allocations. `TMPDIR` even has the same name, because that name ends up in hashes and sorted lists.
 
 use crate::error::{Context, Error};
 use crate::terminal;
@@ -30,7 +30,7 @@ pub struct Folders {
     pub created: Option<SystemTime>,
     /// The command's `TMPDIR`.
     pub temporary: PathBuf,
-    /// Whether that has moved to the folder on the disk, so that its name is free for the next run.
+    /// Whether `temporary` has been moved into `disk`, so that its name is free for the next run.
     is_temporary_moved: bool,
     is_kept: bool,
 }
@@ -40,14 +40,14 @@ fn create_in(parent: &Path) -> Result<PathBuf, Error> {
     nix::unistd::mkdtemp(&std::path::absolute(parent).context(what())?.join("shoal-sim-XXXXXX")).context(what())
 }
 
-/// Creates a folder whose name follows from `identity`, unless a run that is under way has that name.
+/// Creates a folder whose name is derived from `identity`. If a running command has that name, takes the next one.
 fn create_temporary(parent: &Path, identity: impl Hash) -> Result<PathBuf, Error> {
     let mut hasher = DefaultHasher::new();
     identity.hash(&mut hasher);
     let mut number = hasher.finish() as u32;
     loop {
         let path = parent.join(format!("shoal-sim-tmp-{number:08x}"));
-        // This removes only the link to the files of an earlier run.
+        // Remove the symbolic link that `keep` may have left for an earlier run. This does not remove a folder.
         let _ = remove_file(&path);
         match DirBuilder::new().mode(0o700).create(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number = number.wrapping_add(1),
@@ -84,14 +84,14 @@ impl Folders {
         self.disk.join("tmp")
     }
 
-    /// Call this when the run has ended. A search keeps the folders of some runs for long, so this frees the memory.
+    /// Call this when the run has ended. It frees the shared memory, because a search keeps some `Folders` for long.
     pub fn move_temporary(&mut self) {
         let _ = remove_dir_all(&self.memory);
         self.is_temporary_moved = rename(&self.temporary, self.results()).is_ok() || !self.temporary.exists();
     }
 
-    /// The command's `ROS_LOG_DIR`, which ROS 2 creates below the usual one. Logs are named by the time and a PID, so
-    /// `ros2 launch` would otherwise find the folder of an earlier run, and go another way.
+    /// The command's `ROS_LOG_DIR`, a unique folder below the usual one. Logs are named by the time and a PID, so `ros2
+    /// launch` could otherwise find the folder of an earlier run, and behave differently.
     pub fn ros_logs(&self) -> PathBuf {
         let path = |variable| std::env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from);
         let ros_home = path("ROS_HOME").unwrap_or_else(|| path("HOME").unwrap_or("~".into()).join(".ros"));

@@ -1,4 +1,4 @@
-//! The network of the runs. Seeds that run in parallel must not meet in ports or multicast groups.
+//! Chooses the network of the runs. Seeds that run in parallel must not share ports or multicast groups.
 
 use crate::error::{Context, Error};
 use crate::linux::namespace;
@@ -9,7 +9,7 @@ use nix::sys::memfd::{memfd_create, MFdFlags};
 use std::os::fd::OwnedFd;
 
 pub enum Network {
-    /// Each run has a network namespace. If `may_leave`, a run that needs the outside is repeated on the host's.
+    /// Each run has a network namespace. With `may_leave`, a run that needs the outside restarts on the host's network.
     Own {
         may_leave: bool,
     },

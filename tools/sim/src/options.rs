@@ -128,7 +128,7 @@ impl Options {
         matches!(&self.command[..], [program, verb, ..] if Path::new(program).ends_with("ros2") && verb == "launch")
     }
 
-    /// The longest time for which a seed delays an operation.
+    /// The longest time for which a seed may delay this operation.
     pub(crate) fn longest_delay(&self, operation: Operation) -> u64 {
         if operation == Operation::Start {
             self.max_start_delay.max(self.max_stall)
@@ -147,7 +147,7 @@ impl Options {
         words
     }
 
-    /// The command line of a single run: `words`, and then those of these options that shape each run.
+    /// The command line that repeats a single run: `words`, followed by the options that affect every run.
     pub(crate) fn command_line(&self, mut words: Vec<String>) -> String {
         words.extend(self.delays().map(Delay::to_string));
         words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, format_exact(cost.time))));
@@ -160,7 +160,7 @@ impl Options {
         format!("shoal sim {}", words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "))
     }
 
-    /// Reads a [`command_line`](Self::command_line) as a shell and `shoal` would.
+    /// Parses a [`command_line`](Self::command_line) as a shell and `shoal` would.
     pub(crate) fn parse_own(&self, line: &str) -> Result<Self, Error> {
         let parsed = Self::try_parse_from(shlex::split(line).into_iter().flatten().skip(1));
         let parsed = parsed.map_err(|error| Error::Target { option: line.into(), problem: error.to_string() })?;

@@ -45,7 +45,7 @@ pub struct Outcome {
     pub deadlocks: Vec<String>,
     /// The reports of crashed processes.
     pub crashes: Vec<String>,
-    /// Whether every thread has come to wait without a timeout.
+    /// Whether at some point every thread was waiting without a timeout.
     pub has_stood_still: bool,
     pub has_own_network: bool,
     /// The longest time for which the seed has held a thread.

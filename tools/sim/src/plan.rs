@@ -1,4 +1,4 @@
-//! What distinguishes the runs of one `shoal sim`.
+//! The parameters that differ between the runs of one `shoal sim`. A *hold* is an injected switch or delay.
 
 use crate::deadline::Deadline;
 use crate::options::{Delay, Options};
@@ -14,7 +14,7 @@ pub enum Purpose {
     Check { is_shown: bool },
     /// A run of `--seeds`, which stores its output with the supervisor's messages.
     Search,
-    /// Like `Search`, and it shows its own progress.
+    /// Like `Search`, but no other run is under way, so it shows its own progress.
     Alone,
     /// Like `Search`, and it stores its events. It ends with the command, so that its output ends with the failure.
     Shrink,
@@ -25,13 +25,13 @@ pub enum Purpose {
 #[derive(Clone, Default)]
 pub struct Plan {
     pub purpose: Purpose,
-    /// Decides the disturbances.
+    /// Decides the holds.
     pub seed: u64,
     /// Decides the random numbers.
     pub random_seed: u64,
-    /// In addition to those of the options. These need not occur.
+    /// Delays in addition to those of the options. Unlike those, they may match nothing.
     pub delays: Vec<Delay>,
-    /// Holds that a seed has made. Unlike a pattern, each names exactly one point, or every hit of one.
+    /// The holds of a seed, to be replayed. Unlike a pattern, each key names exactly one point, or every hit of one.
     pub replay: HashMap<Point, Hold>,
     /// Limits the replay to one thread.
     pub replayed_thread: Option<u32>,

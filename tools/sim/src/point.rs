@@ -1,5 +1,5 @@
-//! Names for the moments of a run, which stay the same when the code or the schedule changes:
-//! `WHO[:OPERATION[:WHAT]][#N]`.
+//! A [`Point`] names a moment of a run, in a way that stays valid when the code or the schedule changes:
+//! `WHO[:OPERATION[:WHAT]][#N]`. An [`Event`] is a point that a run has reached, and a [`Hold`] delays a thread there.
 
 use crate::protocol::{preemption, Operation};
 use crate::times::{format_exact, parse_time};
@@ -212,14 +212,14 @@ impl Hold {
 pub struct Event {
     pub point: Point,
     pub time: u64,
-    /// For how long the thread has been held before.
+    /// How long the thread was held before this event.
     pub delay: u64,
-    /// The part of the hold that is not due to the options.
+    /// The part of the hold that comes from the seed or its replay, and not from the options.
     pub hold: Option<Hold>,
     /// Processes and threads have the numbers that the schedule shows.
     pub process: u32,
     pub thread: u32,
-    /// When the message, request or response that has been taken was sent.
+    /// For a take: when the message, request or response was sent.
     pub sent_at: Option<u64>,
     /// Whether the endpoint that is created is transient local.
     pub is_latched: bool,

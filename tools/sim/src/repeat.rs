@@ -43,7 +43,7 @@ pub fn check(runner: &Runner) -> Result<u8, Error> {
 }
 
 /// Runs the command line of a failure while no other run is under way. Returns that run if it fails in the same way,
-/// and otherwise what has differed. Runs have changed files from `start` on.
+/// and otherwise a report of the differences, which names the files that were changed since `start`.
 pub fn alone(
     runner: &Runner,
     command_line: &str,
@@ -66,7 +66,7 @@ pub fn alone(
     Ok(Err(format!("has failed, but DID NOT REPEAT alone as: {command_line}\n  {report}")))
 }
 
-/// Keeps the files of both runs, and adds what is known to be outside of their control.
+/// Keeps the files of both runs, and describes their differences and any known cause.
 fn report(differences: &[String], [first, second]: [&mut Trial; 2], changed: Option<String>) -> String {
     first.folders.keep();
     second.folders.keep();

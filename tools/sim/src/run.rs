@@ -21,7 +21,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 const OUTCOME_FILE: &str = "outcome.json";
-/// The end of a supervisor cuts this sleep short.
+/// How often the supervisors are polled. SIGCHLD from a supervisor's exit ends the sleep early.
 pub const POLL_PERIOD: Duration = Duration::from_millis(100);
 
 pub struct Runner<'a> {
@@ -29,7 +29,7 @@ pub struct Runner<'a> {
     pub host: &'a Host,
     /// The network of the next runs.
     pub network: RefCell<Network>,
-    /// The children that belong to no run: supervisors, and those that this process has had from the start.
+    /// The children that `kill_descendants` must spare: the supervisors, and those that existed from the start.
     own_children: RefCell<Vec<Pid>>,
 }
 

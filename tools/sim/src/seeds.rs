@@ -1,7 +1,8 @@
 //! `--seeds`: runs many seeds in parallel.
 //!
-//! An undisturbed run comes first. It shows how long the command takes, whether it ends by itself, what it usually
-//! prints, and whether it needs the host's network. A seed that fails is reported only after its command has run alone.
+//! An undisturbed run (seed 0) comes first. It shows how long the command takes, whether it ends by itself, what it
+//! usually prints, and whether it needs the host's network. A failing seed is run again, with no other run under way,
+//! before it is reported.
 
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -49,40 +50,41 @@ struct Search<'a> {
 
 /// Returns 0 if all seeds have run and passed, and otherwise 1.
 pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
-    let plain = run_undisturbed(runner)?;
+    let undisturbed = run_undisturbed(runner)?;
     let mut search = Search {
         runner,
-        baseline: Baseline::of(&plain.digest()),
-        start: plain.folders.created,
+        baseline: Baseline::of(&undisturbed.digest()),
+        start: undisturbed.folders.created,
         done: 0,
         failures: Vec::new(),
         unrepeated: 0,
         unrepeatable: 0,
         warnings: HashSet::new(),
     };
-    search.warn(0, plain.outcome.crashes.clone());
-    if plain.outcome.reason == Reason::Duration {
+    search.warn(0, undisturbed.outcome.crashes.clone());
+    if undisturbed.outcome.reason == Reason::Duration {
         print("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
-    } else if plain.outcome.status != 0 && interrupts::count() == 0 {
-        let symptom = search.baseline.symptom_of(&plain.digest());
+    } else if undisturbed.outcome.status != 0 && interrupts::count() == 0 {
+        let symptom = search.baseline.symptom_of(&undisturbed.digest());
         print(format_args!("the first run, without a seed, has failed: {symptom}"));
     }
-    if !plain.outcome.is_overdue() {
+    if !undisturbed.outcome.is_overdue() {
         let mut running = Vec::new();
-        let result = search.run_all(count, &plain.outcome, &mut running);
+        let result = search.run_all(count, &undisturbed.outcome, &mut running);
         for run in running {
             runner.abandon(run);
         }
         result?;
     }
-    if plain.outcome.status != 0 && search.failed() == 0 && interrupts::count() == 0 {
+    if undisturbed.outcome.status != 0 && search.failed() == 0 && interrupts::count() == 0 {
         count += 1;
-        search.add_failure(plain)?;
+        search.add_failure(undisturbed)?;
     }
     search.conclude(count)
 }
 
-/// Makes the first run, without a seed. This leaves the runner on the host's network if the command needs that.
+/// Makes the first run, without a seed. If it fails in its own network namespace but does better on the host's network,
+/// the runner stays on the host's network.
 fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
     let plan = Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Alone) };
     let own = runner.run(plan.clone())?;
@@ -95,7 +97,7 @@ fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
     let host_network = runner.network.replace(own_network);
     let on_host = Baseline::of(&host.digest());
     let is_worse = |own: &Trial| {
-        own.outcome.status != 0 && (host.outcome.status == 0 || on_host.lacks_a_failed_test(&own.digest()))
+        own.outcome.status != 0 && (host.outcome.status == 0 || on_host.has_new_failed_test(&own.digest()))
     };
     // The first run may have failed only because it was the first.
     if host.outcome.is_overdue() || !is_worse(&own) || !is_worse(&runner.run(plan)?) {
@@ -111,11 +113,11 @@ impl Search<'_> {
         self.failures.len() as u64 + self.unrepeated
     }
 
-    fn run_all(&mut self, count: u64, plain: &Outcome, running: &mut Vec<Run>) -> Result<(), Error> {
+    fn run_all(&mut self, count: u64, undisturbed: &Outcome, running: &mut Vec<Run>) -> Result<(), Error> {
         let Self { runner, .. } = *self;
         let options = runner.options;
         let jobs = options.jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
-        let deadline = Deadline::after_undisturbed(plain, options);
+        let deadline = Deadline::after_undisturbed(undisturbed, options);
         let mut seeds = (0..count).map(|index| options.seed.unwrap_or(1).wrapping_add(index));
         let mut progress = Progress::new(!options.quiet);
         let mut failing = Vec::new();
@@ -143,9 +145,10 @@ impl Search<'_> {
             match trial.outcome {
                 Outcome { reason: Reason::Interrupt, .. } => {}
                 Outcome { status: 1.., .. } => failing.push(trial),
-                _ if may_hang(&trial.outcome, plain) => {
-                    // An endless command keeps its duration, so that the printed command ends once the bug is fixed.
-                    let ignores_duration = plain.reason == Reason::CommandEnded;
+                _ if may_hang(&trial.outcome, undisturbed) => {
+                    // Rerun the seed to see whether it hangs. If the command never ends by itself, keep `--duration`,
+                    // so that the printed command line still ends once the bug is fixed.
+                    let ignores_duration = undisturbed.reason == Reason::CommandEnded;
                     let timeout = options.duration.filter(|_| !ignores_duration);
                     running.push(runner.start(Plan { timeout, ignores_duration, ..trial.plan })?);
                 }
@@ -196,8 +199,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// The failures by symptom. Those that need the least delay come first, because they are the most likely to happen
-    /// outside. The failure of the undisturbed run comes last.
+    /// The failures by symptom. Those that need the least delay come first, because they are the most likely in real
+    /// life. The failure of the undisturbed run comes last.
     fn groups(&self) -> Vec<(Symptom, Vec<&Failure>)> {
         let mut failures = Vec::from_iter(&self.failures);
         failures.sort_by_cached_key(|Failure { outcome, output, .. }| {
@@ -265,8 +268,9 @@ impl Search<'_> {
     }
 }
 
-/// Whether a seed has waited for `--duration`, unlike the undisturbed run. A stricter run has to decide.
-fn may_hang(seed: &Outcome, plain: &Outcome) -> bool {
-    let is_unusual = plain.reason == Reason::CommandEnded || (seed.has_stood_still && !plain.has_stood_still);
-    seed.reason == Reason::Duration && plain.status == 0 && is_unusual
+/// Whether a seed has run into `--duration` in a way that the undisturbed run has not, which may hide a hang.
+fn may_hang(seed: &Outcome, undisturbed: &Outcome) -> bool {
+    let is_unusual =
+        undisturbed.reason == Reason::CommandEnded || (seed.has_stood_still && !undisturbed.has_stood_still);
+    seed.reason == Reason::Duration && undisturbed.status == 0 && is_unusual
 }

@@ -4,11 +4,12 @@
 //! points. A hold is a switch or a stall. A switch lets the other threads run first, and takes no time. A stall, which
 //! includes a late start, takes virtual time.
 //!
-//! Different races need different holds. If a thread has to be overtaken, priorities help, as in probabilistic
-//! concurrency testing (PCT): the thread is switched as soon as a thread with a higher priority is ready, and waits
-//! until those threads have nothing left to do. After a random switch, a thread waits in the same way. Threads that
-//! have to alternate need many random switches. A race with a thread that sleeps needs a stall until that thread has
-//! woken, and a timeout needs a stall anywhere. No single mix finds them all, so each seed draws its own.
+//! Different races need different holds, so each seed draws its own mix of these:
+//!
+//! - Priorities, as in probabilistic concurrency testing (PCT), let a thread be overtaken: it is switched as soon as a
+//!   thread with a higher priority is ready, and waits until those threads have nothing left to do.
+//! - Random switches make threads alternate. The switched thread waits in the same way.
+//! - A stall until the next sleeping thread wakes finds races with that thread. A stall anywhere provokes timeouts.
 
 use crate::point::Hold;
 use crate::protocol::preemption::{mix, CERTAIN};
@@ -16,8 +17,8 @@ use crate::scheduler::{Candidate, Candidates, ThreadId};
 use fastrand::Rng;
 use std::collections::{HashMap, HashSet};
 
-/// A stall counts against the limit for this many times its length. A real node hits thousands of preemption points per
-/// second, so independent stalls would add up to a standstill that no timeout survives.
+/// A stall counts against its thread's limit for this many times its length. A real node hits thousands of preemption
+/// points per second, so independent stalls would add up until every timeout expires.
 const RECOVERY_FACTOR: u64 = 10;
 /// There are far fewer operations than preemption points, so a stall is this many times more likely at an operation.
 const OPERATION_WEIGHT: u32 = 12;
@@ -27,7 +28,7 @@ const MANY_SWITCHES: u32 = 3000;
 /// The same for the stalls that last until a sleeping thread wakes, which take virtual time.
 const MANY_SLEEPERS: u32 = 30;
 /// Such a stall gives the woken thread this many nanoseconds for its work.
-const SLEEPERS_TIME: u64 = 300_000;
+const SLEEPER_WORK_TIME: u64 = 300_000;
 
 /// The longest delays, in nanoseconds.
 #[derive(Clone, Copy)]
@@ -40,14 +41,14 @@ pub struct Strategy {
     random: Rng,
     key: u64,
     limits: Limits,
-    /// Ten stalls of this length may add up, within the limit.
+    /// The longest single stall. Up to ten of them may add up, within the user's limit.
     longest_stall: u64,
     has_priorities: bool,
     /// The threads whose latest switch was a random one. While that lasts, they have the lowest priority.
     lowered: HashSet<ThreadId>,
     /// A thread is switched at one in this many hits, if another thread could run.
     switch_one_in: u32,
-    /// Whether a random switch has to wait while another one lasts, so that it does not end that one.
+    /// Whether to make no random switch while another thread is still switched out, which would end that switch.
     is_exclusive: bool,
     /// Any thread is stalled at one in this many hits.
     stall_one_in: u32,
@@ -56,7 +57,7 @@ pub struct Strategy {
     pub early_hits: u32,
     switches: u32,
     sleepers: u32,
-    /// When the stalls of a thread no longer count against the limit.
+    /// For each thread, the time at which its past stalls stop counting against the limit.
     recovered_at: HashMap<ThreadId, u64>,
 }
 
@@ -100,7 +101,8 @@ impl Strategy {
         candidate.is_switched && self.lowered.contains(&candidate.id)
     }
 
-    /// Switched threads go on in the order of their switches. So none is put behind a lower one.
+    /// Whether a ready thread has a higher priority. Switched threads resume in the order of their switches, so all
+    /// switched threads must have a higher priority too, or this one would queue behind a lower one.
     fn is_outranked(&self, thread: ThreadId, Candidates { ready, .. }: &Candidates) -> bool {
         let is_higher =
             |candidate: &Candidate| self.priority(candidate.id) > self.priority(thread) && !self.is_lowered(candidate);
@@ -111,7 +113,8 @@ impl Strategy {
 
     /// The stall that lets the next sleeper run, if it is not too long.
     fn stall_for_sleeper(&self, candidates: &Candidates) -> Option<u64> {
-        Some(candidates.time_to_sleeper.saturating_add(SLEEPERS_TIME)).filter(|length| *length <= self.longest_stall)
+        Some(candidates.time_to_sleeper.saturating_add(SLEEPER_WORK_TIME))
+            .filter(|length| *length <= self.longest_stall)
     }
 
     /// The threshold for a hold: a hit is drawn if its random ticket is below this number.
@@ -181,8 +184,8 @@ impl Strategy {
         Some(Hold::Stall(length))
     }
 
-    /// The programs that have started this one have `used` a part of the limit. A test often gives a program most of
-    /// that limit, so the longest delays must not be rare.
+    /// Draws a program's start delay. The programs that started it have `used` part of the limit. Delays near the limit
+    /// are frequent, because a test often waits almost that long for a program.
     pub fn start_delay(&mut self, used: u64) -> u64 {
         let limit = self.limits.start_delay.saturating_sub(used);
         match self.random.u32(..5) {
@@ -193,7 +196,7 @@ impl Strategy {
         }
     }
 
-    /// A time up to `limit`, so that a run with many of them still makes progress.
+    /// A random time up to `limit` that is usually much shorter, so that a run with many of them still makes progress.
     fn mostly_short(&mut self, limit: u64) -> u64 {
         let scale = limit >> self.random.u32(..8);
         self.random.u64(scale / 2..=scale)

@@ -1,4 +1,5 @@
-//! Identifies the caller of this library, independently of the addresses of the program and its stacks.
+//! Identifies the call site from which the program has entered this library, in a way that does not depend on where
+//! code and stacks are mapped. Call sites name the preemption points, and select the pools of `heap`.
 
 use crate::interpose::next_symbol;
 use core::arch::asm;
@@ -44,14 +45,14 @@ fn entry() -> *const Frame {
     frame
 }
 
-/// The position of the call in its page.
+/// The offset of the call site within its memory page.
 pub fn position() -> usize {
     // SAFETY: the frame belongs to a function that has not returned yet.
     unsafe { (*entry()).return_address % PAGE_SIZE }
 }
 
-/// The position of the call, and the depth of the stack. In a program that is not optimized, all locks have one caller,
-/// and only the depth distinguishes them.
+/// Combines [`position`] with the depth of the stack. In an unoptimized program all locks have the same call site, and
+/// only the depth distinguishes them.
 pub fn location() -> u32 {
     let frame = entry() as usize;
     // SAFETY: this has no arguments. glibc keeps the descriptor of a thread at the top of its stack.
@@ -60,7 +61,7 @@ pub fn location() -> u32 {
     (depth.unwrap_or(0) / FRAME_ALIGNMENT * PAGE_SIZE + position()) as u32
 }
 
-/// Aligns the stack of the main thread. Otherwise the frames that align themselves would move with each variable.
+/// Aligns the main thread's stack. Otherwise the depth of over-aligned frames would depend on the environment's size.
 #[no_mangle]
 unsafe extern "C" fn __libc_start_main(a: usize, b: usize, c: usize, d: usize, e: usize, f: usize, g: usize) -> usize {
     type Start = unsafe extern "C" fn(usize, usize, usize, usize, usize, usize, usize) -> usize;

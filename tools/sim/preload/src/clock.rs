@@ -1,4 +1,4 @@
-//! The clocks, and sleeping.
+//! Replaces the C library's clocks and sleeps with ones that use virtual time.
 
 use crate::idle::sleep_until;
 use crate::operations::report;
@@ -9,7 +9,7 @@ use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// How long it takes to read a clock. So no two readings are equal.
+/// The virtual time that a clock reading takes, so that no two readings are equal.
 const READING_TIME: u64 = 100;
 
 /// A `timeval`.

@@ -1,8 +1,8 @@
-//! The cycle counter of x86-64, which counts virtual time.
+//! Makes the cycle counter of x86-64 (`rdtsc`) follow virtual time.
 //!
-//! ZeroMQ keeps a reading of the clock until the counter has moved on, and Highway times itself when it is loaded. The
-//! CPU traps each reading with SIGSEGV. So this module keeps that signal unblocked and its own handler installed, and
-//! passes real faults on to the program's handler.
+//! Programs depend on it: ZeroMQ caches the time until the counter has advanced, and Highway calibrates itself when it
+//! is loaded. The CPU is set to trap each reading with SIGSEGV. So this module keeps that signal unblocked and its own
+//! handler installed, and forwards real faults to the program's handler.
 
 use crate::clock::tick;
 use crate::handlers::{SigAction, SigInfo, SA_SIGINFO};
@@ -56,7 +56,7 @@ static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
 
 /// Traps the counter at the start of a program. Its threads and children inherit that.
 pub fn trap() {
-    // Go blocks signals without the C library.
+    // Skip Go programs. They block signals without the C library, so SIGSEGV could not be kept unblocked.
     if weak_symbol!("crosscall2") != 0 {
         return;
     }
@@ -164,7 +164,7 @@ fn read_counter(reader: usize) -> u64 {
     if reader.wrapping_sub(unsafe { getauxval(AT_SYSINFO_EHDR) } as usize) >= VDSO_SIZE {
         return tick() * CYCLES_PER_NANOSECOND;
     }
-    // The kernel's code would compute a wrong time from a virtual counter.
+    // The reader is the vDSO, which would compute a wrong time from a virtual counter.
     ask(request::REAL_CLOCK, []);
     // SAFETY: each x86-64 has the instruction.
     untrapped(|| unsafe { core::arch::x86_64::_rdtsc() })
@@ -179,7 +179,7 @@ fn forward_fault(info: &SigInfo, context: &mut Context) {
         let action = *PROGRAM_ACTION.0.get();
         match action.handler {
             SIG_IGN if was_sent => {}
-            // A fault happens again, without the handler.
+            // Restore the default action. A real fault then recurs by itself, and a sent signal is sent again.
             SIG_DFL | SIG_IGN => {
                 install(SIGSEGV, Some(&DEFAULT), core::ptr::null_mut());
                 if was_sent {

@@ -1,4 +1,4 @@
-//! A set of the lower descriptors of this process.
+//! A bit set for the file descriptors below 4096.
 
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -19,7 +19,7 @@ impl DescriptorSet {
         self.word_and_bit(descriptor).map(|(word, bit)| word.fetch_or(bit, Relaxed)).is_some()
     }
 
-    /// Returns whether the set has had the descriptor.
+    /// Returns whether the descriptor was in the set.
     pub fn remove(&self, descriptor: c_int) -> bool {
         self.word_and_bit(descriptor).is_some_and(|(word, bit)| word.fetch_and(!bit, Relaxed) & bit != 0)
     }

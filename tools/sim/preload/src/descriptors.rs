@@ -1,4 +1,5 @@
-//! Reading and writing one descriptor.
+//! Replaces `read`, `write` and their relatives. Each passes its raw system call as the closure `attempt` to a
+//! `Transfer`, which retries it in virtual time instead of sleeping in the kernel.
 
 use crate::kinds::{kind_of, Kind};
 use crate::protocol::{Timespec, SECOND};
@@ -8,7 +9,7 @@ use crate::transfer::Transfer;
 use crate::{sockets, terminals};
 use core::ffi::{c_int, c_uint};
 
-/// Reads as `VMIN` and `VTIME` demand. `attempt` gets the number of bytes that have been read.
+/// Reads a terminal as its `VMIN` and `VTIME` demand. `attempt` gets the number of bytes that have been read.
 fn read_terminal(descriptor: c_int, kind: Kind, length: usize, mut attempt: impl FnMut(usize) -> isize) -> isize {
     let (is_canonical, minimum, time) = terminals::reading_rules(descriptor, kind);
     let mut transfer = Transfer::input(descriptor);
@@ -107,7 +108,7 @@ fn through_pipe(from: c_int, to: c_int, flags: c_uint, attempt: impl Fn(usize) -
     }
 }
 
-/// The supervisor empties the pipes of the run's output in real time.
+/// Waits in real time for room in an inherited pipe, such as the run's output, which is emptied from outside the run.
 fn await_room(descriptor: c_int, attempt: impl FnOnce() -> isize) -> isize {
     if kind_of(descriptor) == Kind::Inherited {
         let mut polled = PollFd { descriptor, events: POLLOUT, found: 0 };

@@ -1,7 +1,7 @@
 //! Notices when a program may compare the time of a file with the virtual clock.
 //!
-//! The times of files stay real. With virtual times for new files, those could seem older than the files from which
-//! they were made. With shifted times for all files, Python would compile each module again.
+//! File times stay real. If new files had virtual times, they could seem older than their sources. If all file times
+//! were shifted, Python would recompile each module.
 
 use crate::kinds::Statx;
 use crate::protocol::{request, Timespec};

@@ -1,5 +1,6 @@
-//! Shows a signal handler how its signal was sent. In a run, each signal comes from the supervisor, as a
-//! [`FORWARDED_SIGNAL`]. glibc, for one, ignores its own two signals unless they come from `tgkill`.
+//! Wraps signal handlers, to restore the original `si_code` of their signals. In a run each signal comes from the
+//! supervisor, as a [`FORWARDED_SIGNAL`], but glibc for example ignores its two internal signals unless they come from
+//! `tgkill`.
 
 use crate::interpose::next_symbol;
 use crate::protocol::{FAULTS, FORWARDED_SIGNAL};
@@ -12,7 +13,7 @@ const SIG_IGN: usize = 1;
 /// With these, glibc cancels a thread, and changes the user of all threads.
 const GLIBC_SIGNALS: [usize; 2] = [32, 33];
 
-/// The handlers that [`on_signal`] stands for, by the signal.
+/// The program's handlers that [`on_signal`] wraps, by signal number.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
 static SET_HANDLER: AtomicUsize = AtomicUsize::new(0);
@@ -47,7 +48,7 @@ pub struct SigAction {
 
 pub const SA_SIGINFO: u32 = 4;
 
-/// A handler must not call the dynamic loader.
+/// Resolves the real functions in advance, because a signal handler must not call the dynamic loader.
 pub fn prepare() {
     resolved(&SET_ACTION, c"sigaction");
     resolved(&SET_HANDLER, c"signal");
@@ -99,7 +100,7 @@ unsafe extern "C" fn sigaction(signal: c_int, new: *const SigAction, old: *mut S
     }
 }
 
-/// A program may call the handler that this returns with only one argument.
+/// Never returns [`on_signal`], because a program may call the returned handler with only one argument.
 #[no_mangle]
 pub unsafe extern "C" fn signal(number: c_int, handler: usize) -> usize {
     type Set = unsafe extern "C" fn(c_int, usize) -> usize;

@@ -1,10 +1,10 @@
-//! Addresses of C++ objects that do not depend on what else the process has allocated.
+//! Replaces C++'s `operator new`, so that an object's address does not depend on what else the process has allocated.
 //!
-//! rclcpp keeps its subscriptions, timers and callback groups in maps by address, and so do many other libraries. With
-//! `malloc`, a longer path or another variable moves all later objects, and changes the order of callbacks. Here each
-//! call site of `new` has its own pool for each size. A pool's addresses follow from the position of that call in its
-//! page, which does not depend on where the library is loaded. So they also survive address randomization. Outside a
-//! run the order does change with the addresses, so a seed shuffles the pools.
+//! rclcpp and many other libraries keep subscriptions, timers and callback groups in maps ordered by address. With
+//! `malloc`, a longer path or another environment variable moves all later objects, and changes the order of callbacks.
+//! Here each call site of `new` has its own pool for each size. The pool is chosen by the call site's offset in its
+//! page, which address randomization does not change. In real life the order does vary with the addresses, so a seed
+//! shuffles the pools.
 //!
 //! The pools of one size share a region. It holds the first object of each pool, then the next two of each, then the
 //! next four, and so on. So small pools share pages. Large objects, and those beyond a pool's capacity, use `malloc`.
@@ -19,7 +19,7 @@ use core::mem::transmute;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use core::sync::atomic::{AtomicBool, AtomicIsize, AtomicU64, AtomicUsize};
 
-/// Above a program and its `brk`, and below the other mappings, also with the 39 bits of a Raspberry Pi.
+/// The start of the pools: above a program's `brk` and below other mappings, even with a Raspberry Pi's 39 bits.
 const BASE: usize = 1 << 37;
 const MIN_SIZE: usize = 16;
 const MAX_SIZE: usize = 4096;
@@ -29,7 +29,7 @@ const POOLS: usize = 4096;
 const CAPACITY: usize = 4096;
 /// The region of a size begins at this many times that size.
 const REGION: usize = POOLS * CAPACITY;
-/// Memory is mapped in blocks, so that `mlockall` and core dumps do not meet the unused parts.
+/// Memory is mapped in blocks of this size, so that `mlockall` and core dumps skip the unused parts.
 const BLOCK: usize = 1 << 17;
 
 /// Marks a deleted object, so that a second `delete` aborts as it does in glibc.
@@ -42,12 +42,12 @@ extern "C" {
 #[derive(Clone, Copy)]
 struct Pool {
     used: usize,
-    /// The object that was deleted last, or 0. It begins with the address of the one before it, and [`DELETED`].
+    /// The head of the free list, or 0. A free object begins with the address of the next one, and [`DELETED`].
     deleted: usize,
 }
 
-/// Threads yield only outside of this module, so only a thread that has left the schedule can find the lock taken. It
-/// is a spin lock, because a futex would be a scheduling point.
+/// The pools, behind a spin lock, because a futex would be a scheduling point. Threads never yield inside this module,
+/// so only a thread that runs outside the schedule can find the lock taken.
 struct Pools {
     is_locked: AtomicBool,
     all: UnsafeCell<[[Pool; POOLS]; SIZES]>,
@@ -145,8 +145,8 @@ fn size_of_pooled(address: usize) -> usize {
     1 << ((address - BASE) / REGION).ilog2()
 }
 
-/// The operators that this module replaces. A library that Python loads may have its own, and those must not be mixed
-/// with the ones here. So this has each form without an alignment.
+/// The operators that this module replaces: all forms of `new` and `delete` without an alignment. All are needed,
+/// because a library that Python loads may bring its own, and the two sets must not be mixed.
 const OPERATORS: [&CStr; 8] =
     [c"_Znwm", c"_Znam", c"_ZnwmRKSt9nothrow_t", c"_ZnamRKSt9nothrow_t", c"_ZdlPv", c"_ZdlPvm", c"_ZdaPv", c"_ZdaPvm"];
 /// Their addresses, or 0 if the program itself does not use C++.
@@ -184,7 +184,7 @@ fn operator(index: usize) -> Option<Operator> {
     function(&REAL_OPERATORS[index])
 }
 
-/// A program that measures glibc's heap has to find its later objects there.
+/// Defines `mallinfo` hooks that turn the pools off, so that a program that measures glibc's heap finds its objects.
 macro_rules! measurements {
     ($($function:ident, $name:literal, $field:ty;)*) => {$(
         #[no_mangle]
@@ -209,7 +209,7 @@ measurements! {
 #[export_name = "_Znwm"]
 unsafe extern "C" fn new(size: usize) -> usize {
     let real = operator(0);
-    // An object with a pointer has such a size. Most strings do not, and so stay out of the pools.
+    // An object that contains a pointer has such a size. Most strings do not, and so stay out of the pools.
     let is_object = size <= MAX_SIZE && size % size_of::<usize>() == 0;
     if is_object && USES_POOLS.load(Relaxed) {
         if let Some(address) = allocate(size) {

@@ -1,4 +1,5 @@
-//! The loop that replaces a sleep in the kernel. Like that sleep, it is a cancellation point for `pthread_cancel`.
+//! The retry loop that replaces a sleep in the kernel: try the call without blocking, tell the supervisor that the
+//! thread is idle, and try again. Like the real sleep, it is a cancellation point for `pthread_cancel`.
 
 use crate::interpose::next_symbol;
 use crate::protocol::{event, request, Timespec, NEVER, RESTARTED};
@@ -49,7 +50,7 @@ impl Wait {
             }
             let answer = cancellable(|| ask_once(request::IDLE, [self.until as usize, self.event]));
             is_interrupted = answer == EINTR || (answer == RESTARTED && !self.restarts);
-            // Only a wait for a child prefers its result to the signal, which is SIGCHLD.
+            // A wait for a child tries once more, because the signal may be the SIGCHLD that brings its result.
             if is_interrupted && self.event != event::CHILD {
                 return EINTR;
             }

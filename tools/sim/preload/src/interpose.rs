@@ -56,7 +56,7 @@ pub fn next_symbol_version(name: &CStr, version: &CStr) -> Option<usize> {
     found(unsafe { dlvsym(RTLD_NEXT, name.as_ptr(), version.as_ptr()) })
 }
 
-/// This also prevents a tail call: `dlsym` has to see that this library calls it.
+/// Checks the result of `dlsym`. This also prevents a tail call: `RTLD_NEXT` needs this library as the caller.
 fn found(address: usize) -> Option<usize> {
     if address == 0 {
         // SAFETY: this only clears the error, which the program has not caused.

@@ -27,8 +27,7 @@ unsafe extern "C" fn opendir(path: *const c_char) -> usize {
     }
 }
 
-/// The files from which OpenCV and others learn the number of CPUs, and what they hold in a run. Those without contents
-/// do not exist.
+/// The files from which OpenCV and others learn the number of CPUs, and their contents in a run. `None` hides a file.
 const CPU_FILES: [(&[u8], Option<&[u8]>); 7] = [
     (b"/sys/devices/system/cpu/online", Some(CPU_LIST)),
     (b"/sys/devices/system/cpu/possible", Some(CPU_LIST)),
@@ -40,9 +39,9 @@ const CPU_FILES: [(&[u8], Option<&[u8]>); 7] = [
 ];
 const CPU_LIST: &[u8] = &[b'0', b'-', b'0' + CPUS as u8 - 1, b'\n'];
 
-/// Hides the machine's CPUs, and the states of the process's own threads. After a shutdown the plugin waits while one
-/// of those is runnable. In a run that would only show whether the machine has already put a thread to sleep whose turn
-/// is over.
+/// Hides the machine's CPUs, and the states of the process's own threads. After a shutdown, the plugin waits while one
+/// of its threads is runnable. In a run, that state only shows how soon the kernel has put a parked thread to sleep,
+/// which is not repeatable.
 #[no_mangle]
 pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
     const AT_FDCWD: isize = -100;

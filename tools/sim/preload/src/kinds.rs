@@ -1,4 +1,4 @@
-//! What a descriptor leads to.
+//! Classifies a file descriptor by what it leads to, which decides how a call on it waits.
 
 use crate::peers;
 use crate::protocol::{request, FileId, Timespec};
@@ -57,7 +57,7 @@ impl Kind {
         matches!(self, Self::Master | Self::Slave)
     }
 
-    /// Reports that the thread uses a descriptor of this kind, or waits for it.
+    /// Reports the use of a descriptor to the supervisor, if its data may come from outside the run.
     pub fn report_use(self, descriptor: c_int) {
         match self {
             Self::Inherited | Self::Device | Self::Slave => drop(ask(request::OUTSIDE, [descriptor as usize])),

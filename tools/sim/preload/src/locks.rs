@@ -1,4 +1,5 @@
-//! The preemption points at locks, condition variables and semaphores (even uncontended), and at changes of folders.
+//! Hooks the functions of locks, condition variables, semaphores and folders, to make each call a preemption point,
+//! where a seed can hold the thread. The table at the end says whether that is before or after the real function.
 
 use crate::interpose::{is_same_library, next_symbol, next_symbol_version, weak_symbol};
 use crate::preemption::{self, Directive, WEIGHT_AFTER_CHECK};
@@ -47,8 +48,8 @@ impl Real {
     }
 }
 
-/// Counts a hit, except in a thread of Python. Python takes locks for each system call, and some of those depend on
-/// variables and paths.
+/// Counts a hit, and returns what the supervisor wants. Python threads are skipped: they take locks for each system
+/// call, and the number of those depends on environment variables and paths.
 fn reach(weight: u32) -> Option<Directive> {
     if !HAS_THREADS.load(Relaxed) || !preemption::are_counted() || python::is_python_thread() {
         return None;
@@ -56,7 +57,7 @@ fn reach(weight: u32) -> Option<Directive> {
     preemption::reach_caller(weight)
 }
 
-/// With seed 0, a lock must cost hardly more than outside.
+/// Only tests a flag while no preemption point is active, so that with seed 0 a lock costs hardly more than usual.
 #[inline(always)]
 fn preemption_point(weight: u32) {
     if page().preemption.is_active.load(Relaxed) {
@@ -92,7 +93,7 @@ unsafe fn changes_folder(real: &Real, arguments: Arguments) -> c_int {
     unsafe { real.call(arguments) }
 }
 
-/// A thread that wakes up late has not taken its mutex yet.
+/// Waits for a condition variable. A hold after the wait releases the mutex, to imitate a thread that wakes up late.
 unsafe fn condition(real: &Real, arguments: Arguments) -> c_int {
     const ETIMEDOUT: c_int = 110;
     let mutex = [arguments[1], 0, 0, 0, 0];
@@ -120,7 +121,7 @@ macro_rules! hooks {
                 Real { name: concat!(stringify!($function), "\0"), address: AtomicUsize::new(0) };)*
         }
 
-        /// Finds the functions. Later, a thread that is held might have the lock of the dynamic loader.
+        /// Resolves the real functions in advance. Later, a held thread might own the dynamic loader's lock.
         pub fn prepare() {
             $(real::$function.resolve();)*
         }
@@ -128,7 +129,7 @@ macro_rules! hooks {
         $(
             #[no_mangle]
             unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize) -> c_int {
-                // The suppressions of ThreadSanitizer go by the caller of a function. `before` ends in a tail call.
+                // ThreadSanitizer's suppressions match the caller, so use `before`, whose tail call keeps that caller.
                 if weak_symbol!("__tsan_init") != 0 {
                     // SAFETY: these are the caller's arguments.
                     return unsafe { before(&real::$function, [a, b, c, d, e]) };

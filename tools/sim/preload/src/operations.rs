@@ -104,7 +104,7 @@ unsafe fn send(real: &Real, arguments: Arguments, operation: Operation) -> usize
     unsafe { real.status(arguments) }
 }
 
-/// A client records its request only after it has sent it, so another thread may get the response before that.
+/// Also reports after the send: a client records its request only then, so another thread may get the response first.
 unsafe fn call(real: &Real, arguments: Arguments) -> usize {
     report(Operation::Call, [arguments[0], 0, python::is_in_synchronous_call().into()]);
     HAS_NEW_CALLS.store(true, Relaxed);
@@ -154,7 +154,8 @@ unsafe fn call_timer(real: &Real, arguments: Arguments) -> usize {
     }
 }
 
-/// From Jazzy on, `rcl_timer_call` calls the function with the info, and the linker decides whether through its hook.
+/// From Jazzy on, `rcl_timer_call` calls `rcl_timer_call_with_info`, which may or may not pass through that hook. So
+/// call the real one directly, to report the timer exactly once.
 unsafe fn call_timer_without_info(real: &Real, arguments: Arguments) -> usize {
     static WITH_INFO: Real = Real::new(c"rcl_timer_call_with_info");
     let mut times = [0_i64; 2];

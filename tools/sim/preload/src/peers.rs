@@ -1,4 +1,5 @@
-//! The options and addresses of a socket. The supervisor decides whether each peer belongs to the run.
+//! Reads the options and addresses of sockets, and reports their peers to the supervisor, which decides whether each
+//! peer belongs to the run.
 
 use crate::descriptor_set::DescriptorSet;
 use crate::protocol::{request, Address};

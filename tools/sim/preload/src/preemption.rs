@@ -7,11 +7,12 @@ use crate::{callers, python, stack};
 use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;
 
-/// Many races are between a check and the call that relies on it: a wait for a condition variable, or a new file. Those
-/// preemption points have this many times the usual chance.
+/// The factor by which a hold is more likely before a wait for a condition variable, or before creating a file. Many
+/// races lie between a check and such a call that relies on it.
 pub const WEIGHT_AFTER_CHECK: u32 = 4;
 
-/// A loop that only takes a lock may be waiting for a thread that is held. It has to let time pass.
+/// A thread yields once per this many hits. A loop that only takes a lock may wait for a held thread, so time must
+/// pass.
 const HITS_PER_YIELD: u32 = 1 << 13;
 
 /// What the supervisor wants from a thread before it goes on.
@@ -46,7 +47,7 @@ impl Directive {
     }
 }
 
-/// Without fuel, the thread may be in a signal handler and outside of its turn.
+/// Whether hits are counted now. They are not without fuel, as the thread may be in a signal handler, out of its turn.
 pub fn are_counted() -> bool {
     page().preemption.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
 }
@@ -90,8 +91,8 @@ pub fn point_before_change() {
     }
 }
 
-/// Call this before a thread is created with the function `main`. Once a Python program has threads, its lines are its
-/// preemption points, and a thread that is held there lets the others have the interpreter.
+/// Call this before a thread is created with the function `main`. If Python creates it, the lines of Python become the
+/// preemption points, and a thread that is held at one releases the interpreter's lock.
 pub fn prepare_for_thread(main: usize) {
     if page().preemption.is_active.load(Relaxed) {
         python::profile_if_python_starts_thread(main, on_python_event);

@@ -1,4 +1,4 @@
-//! Starting threads, processes and programs.
+//! Hooks the start of threads, processes and programs, to report them and to keep this library preloaded.
 
 use crate::interpose::{is_in_library, next_symbol, origin};
 use crate::operations::report;
@@ -10,7 +10,7 @@ use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
-/// The path of this library, and the address of `_Fork`. The dynamic loader cannot be asked where they are needed.
+/// The path of this library, and the address of `_Fork`. Both are needed where the dynamic loader must not be called.
 static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(core::ptr::null_mut());
 static FORK: AtomicUsize = AtomicUsize::new(0);
 
@@ -78,7 +78,7 @@ unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: Thre
     }
 }
 
-/// The parent of a real `vfork` would sleep in the kernel.
+/// Forks instead, because the parent of a real `vfork` would sleep in the kernel.
 #[no_mangle]
 extern "C" fn vfork() -> c_int {
     // SAFETY: `prepare` has found one of two functions with this signature.

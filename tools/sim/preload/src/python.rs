@@ -1,4 +1,5 @@
-//! The frames of a Python program, through the interpreter's public functions. They exist from Python 3.9 on.
+//! Reads the stack frames of a Python program, and installs the profiler hook that makes its lines preemption points.
+//! This uses the interpreter's C API, as of Python 3.9.
 
 use crate::interpose::{is_same_library, weak_symbol};
 use crate::protocol::preemption;
@@ -52,7 +53,7 @@ impl Frame {
         unsafe { python!("PyFrame_GetLineNumber", self.0) as c_int }.max(0) as u32
     }
 
-    /// A zero follows the text.
+    /// The path of the frame's file. A NUL byte follows the returned text.
     pub fn path(&self) -> &str {
         static KEY: AtomicUsize = AtomicUsize::new(0);
         self.text_of_code(c"co_filename", &KEY)
@@ -63,7 +64,7 @@ impl Frame {
         self.text_of_code(c"co_name", &KEY)
     }
 
-    /// `key` keeps the name of the attribute as an object.
+    /// Reads a string attribute of the frame's code object. `key` caches the attribute's name as a Python string.
     fn text_of_code(&self, attribute: &CStr, key: &AtomicUsize) -> &str {
         // SAFETY: the type vouches for the frame and the lock. The frame keeps its code alive, and the code its texts.
         unsafe {
@@ -93,8 +94,8 @@ impl Frame {
         preemption::is_in_standard_library(self.path())
     }
 
-    /// The frame outside the standard library in which an event of the profiler lets another thread run. The
-    /// interpreter itself changes threads at the start of a function, and after a call of C.
+    /// The frame at which this profiler event is a preemption point, if any. It is never in the standard library. The
+    /// interpreter itself switches threads at the start of a function, and after a call into C.
     pub fn at_switch(self, event: c_int) -> Option<Self> {
         match event {
             CALL => self.caller().into_iter().chain([self]).find(|frame| !frame.is_standard()),
@@ -133,7 +134,7 @@ pub fn profile_if_python_starts_thread(main: usize, profiler: Profiler) {
             python!("PyEval_SetProfileAllThreads", profiler as usize);
             return;
         }
-        // Here cProfile has the same slot.
+        // In these older versions cProfile uses the same hook, so do not replace a profiler that the program has set.
         let own = python!("PyObject_CallNoArgs", python!("PySys_GetObject", c"getprofile".as_ptr() as usize));
         python!("Py_DecRef", own);
         if own == weak_symbol!("_Py_NoneStruct") {
@@ -166,8 +167,8 @@ fn current_frames() -> impl Iterator<Item = Frame> {
     (innermost != 0).then_some(Frame(innermost)).into_iter().flat_map(Frame::outwards)
 }
 
-/// Calls `visit` with the frames of the current thread, from the innermost on, while it returns true. It visits none
-/// if the thread might have to wait for the interpreter's lock.
+/// Calls `visit` with the current thread's frames, innermost first, while it returns true. Visits none if a held thread
+/// might keep this one from getting the interpreter's lock.
 pub fn visit_frames(visit: impl FnMut(Frame) -> bool) {
     if holds_lock() {
         current_frames().all(visit);
@@ -176,7 +177,7 @@ pub fn visit_frames(visit: impl FnMut(Frame) -> bool) {
     }
 }
 
-/// In a thread of Python, this first waits for the interpreter's lock.
+/// Runs `work`. In a Python thread, takes the interpreter's lock first.
 pub fn with_lock(work: impl FnOnce()) {
     if !is_python_thread() {
         return work();

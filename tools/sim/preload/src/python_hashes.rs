@@ -1,8 +1,8 @@
 //! Hashes of Python objects that do not depend on addresses.
 //!
-//! An object without its own `__hash__` is hashed by its address, so the order of a set of such objects changes with
-//! each variable and path. rclpy's executors keep their nodes in a set. Here the hash is a serial number among the
-//! objects of the same class, drawn at first use. A table keeps it until Python frees the object. A seed scrambles it.
+//! An object without its own `__hash__` is hashed by its address, so the order of a set of such objects, like the nodes
+//! of an rclpy executor, changes with each environment variable and path. Here the hash is instead a serial number per
+//! class, assigned at first use and scrambled by the seed. A table keeps it until Python frees the object.
 //!
 //! Python calls these functions with the interpreter's lock held.
 
@@ -114,7 +114,7 @@ impl Table {
         }
         self.entries[index].block = 0;
         self.count -= 1;
-        // The entries after the gap have to be found again.
+        // Reinsert the entries after the gap, so that probing still finds them.
         loop {
             index = self.after(index);
             let entry = self.entries[index];

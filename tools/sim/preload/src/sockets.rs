@@ -1,4 +1,5 @@
-//! The functions of sockets.
+//! Replaces the socket functions. They wait in virtual time (see `transfer`), and report their addresses and peers to
+//! the supervisor (see `peers`).
 
 use crate::peers::{address_of, announce, option, report, report_named, NO_ADDRESS, SOL_SOCKET, UNUSED};
 use crate::protocol::{Timespec, NEVER};
@@ -184,7 +185,7 @@ unsafe extern "C" fn recvmsg(socket: c_int, header: *mut MsgHdr, flags: c_int) -
     }
 }
 
-/// Moves one message after the other, until `transfer` fails or the time has come. It gets the index of the message.
+/// Transfers messages one by one, until `transfer` fails or the time `until` has come. `transfer` gets each index.
 unsafe fn each_message(
     entries: *mut MmsgHdr,
     count: c_uint,
@@ -212,7 +213,7 @@ unsafe extern "C" fn sendmmsg(socket: c_int, entries: *mut MmsgHdr, count: c_uin
     unsafe { each_message(entries, count, NEVER, |header, _| sendmsg(socket, &*header, flags)) }
 }
 
-/// As in the kernel, the timeout counts only after a message.
+/// As in the kernel, the timeout is checked only after each message.
 #[no_mangle]
 unsafe extern "C" fn recvmmsg(
     socket: c_int,

@@ -1,4 +1,4 @@
-//! Shows the supervisor where a thread is. Only the last run of `--shrink` asks for that.
+//! Sends a thread's stack to the supervisor. Only the last run of `--shrink` requests that.
 
 use crate::handlers;
 use crate::protocol::{request, STACK_SIGNAL};
@@ -10,8 +10,8 @@ use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const MAX_FRAMES: usize = 32;
 
-/// The unwinder takes locks, which are not preemption points of the program. The flag is not in the shared page, so a
-/// process that dies while it shows its stack leaves the preemption points of the others as they are.
+/// Turns preemption points off while the unwinder takes its locks. The flag is not in the shared page, so that a
+/// process that dies meanwhile does not turn them off for the others.
 pub static IS_SHOWING: AtomicBool = AtomicBool::new(false);
 
 extern "C" {

@@ -1,4 +1,5 @@
-//! The start of a program.
+//! The library's constructor. It prepares the modules, redirects glibc's own functions, and reports the program's
+//! start.
 
 use crate::interpose::redirect;
 use crate::operations::report;

@@ -1,4 +1,4 @@
-//! Requests to the supervisor.
+//! Talks to the supervisor: sends requests, and maps the page of memory that the supervisor shares with all processes.
 
 use crate::protocol::{request, Page, Timespec};
 use crate::system::{self, call, number, output, EINTR, ENOSYS};
@@ -63,7 +63,7 @@ pub fn now() -> u64 {
     page().now.load(Relaxed)
 }
 
-/// A scheduling point: here the supervisor stops a signal handler, or a thread that does not sleep.
+/// Uses up one unit of the page's fuel. At zero, the supervisor may preempt a signal handler or a busy thread.
 pub fn scheduling_point() {
     let fuel = page().fuel.load(Relaxed).saturating_sub(1);
     page().fuel.store(fuel, Relaxed);
@@ -72,7 +72,7 @@ pub fn scheduling_point() {
     }
 }
 
-/// Makes a call that may sleep in the kernel, but not for a thread of the run. Virtual time stands still meanwhile.
+/// Makes a call that may sleep in the kernel, but never waits for a thread of the run. Virtual time stands still.
 pub fn outside<T>(work: impl FnOnce() -> T) -> T {
     page().is_outside.store(true, Relaxed);
     let result = work();

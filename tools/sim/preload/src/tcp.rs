@@ -1,8 +1,8 @@
 //! TCP between the processes of a run.
 //!
 //! The kernel holds bytes back until its timers expire or acknowledgements arrive, on the real clock. So a sender waits
-//! until its bytes are with the receiver, while virtual time stands still. Receive buffers are large and senders yield,
-//! so that the window stays open: how much a full connection holds differs from run to run.
+//! until its bytes have reached the receiver, while virtual time stands still. A full connection would hold a different
+//! amount in each run. To avoid that, receive buffers are enlarged, and senders yield regularly.
 
 use crate::idle::sleep_until;
 use crate::peers::{option, set_option, SOL_SOCKET};
@@ -25,8 +25,8 @@ pub fn is_controlled(socket: c_int) -> bool {
     !page().follows_real_time.load(Relaxed) && option::<c_int>(socket, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP as c_int
 }
 
-/// Enlarges the receive buffer, unless the program has chosen a size. Unlike `SO_RCVBUF`, a high mark for reading does
-/// that beyond `rmem_max`, and without privileges.
+/// Enlarges the receive buffer, unless the program has chosen a size. Briefly raising `SO_RCVLOWAT` does that beyond
+/// `rmem_max` and without privileges, unlike `SO_RCVBUF`.
 pub fn enlarge_buffer(socket: c_int) {
     const SO_RCVLOWAT: usize = 18;
     if is_controlled(socket) {
@@ -85,8 +85,8 @@ pub fn deliver(socket: c_int, length: usize, mut attempt: impl FnMut(usize) -> i
     done as isize
 }
 
-/// Lets the receivers read after each [`PORTION`] that this process has sent. Counting pages keeps the length of a
-/// path or a PID in a message from moving that moment.
+/// Lets the receivers read after each [`PORTION`] that this process has sent. Sizes are rounded up to pages, so that
+/// the length of a path or a PID in a message does not shift that moment.
 pub fn yield_after_portion(sent: usize) {
     const PAGE: usize = 4096;
     static PAGES: AtomicUsize = AtomicUsize::new(0);

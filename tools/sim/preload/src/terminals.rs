@@ -1,7 +1,8 @@
 //! Pseudo terminals between the processes of a run.
 //!
-//! A worker of the kernel moves the bytes from one end to the other, on the real clock. `read` and `poll` wait for that
-//! worker if they find nothing. So a reader reads until nothing is left, and polls before it asks in any other way.
+//! A kernel worker moves the bytes from one end to the other, on the real clock. `read` and `poll` wait for that worker
+//! if they find nothing, but other calls do not. So to be repeatable, a reader reads until nothing is left, and calls
+//! `poll` before `epoll` or `FIONREAD`.
 
 use crate::descriptor_set::DescriptorSet;
 use crate::kinds::{kind_of, Kind};
@@ -46,7 +47,7 @@ fn await_worker(descriptor: c_int) {
     unsafe { call(number::PPOLL, [output(&mut polled), 1, output(&mut Timespec::default())]) };
 }
 
-/// Follows a write. No call waits for the echo or the signal that a write to the master causes.
+/// Call this after a write. It waits for the echo or signal that a write to the master causes, as no other call does.
 pub fn after_write(descriptor: c_int, kind: Kind) {
     page().has_terminal_output.store(true, Relaxed);
     if kind == Kind::Master && settings(descriptor).local_flags & (ECHO | ISIG) != 0 {
@@ -54,7 +55,7 @@ pub fn after_write(descriptor: c_int, kind: Kind) {
     }
 }
 
-/// Whether a `read` returns lines, `VMIN`, and `VTIME` in tenths of a second.
+/// Returns whether the terminal is in canonical (line) mode, its `VMIN`, and its `VTIME` in tenths of a second.
 pub fn reading_rules(descriptor: c_int, kind: Kind) -> (bool, u8, u8) {
     if kind == Kind::Master {
         return (false, 1, 0);

@@ -1,4 +1,5 @@
-//! Makes a call on a descriptor wait in virtual time.
+//! Makes a blocking call on a descriptor wait in virtual time: the call is tried with `O_NONBLOCK`, and retried
+//! whenever the supervisor reports I/O, until it succeeds or times out.
 
 use crate::clock::Timeval;
 use crate::idle::Wait;
@@ -99,6 +100,7 @@ impl Transfer {
         })
     }
 
+    /// Like [`once`](Self::once), for a descriptor whose kind is known.
     pub fn on(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
         match kind {
             Kind::File if self.is_output => {
@@ -144,7 +146,7 @@ impl Transfer {
         if result > 0 && self.is_output && kind.is_terminal() {
             terminals::after_write(self.descriptor, kind);
         }
-        // The supervisor has to learn the port of a socket before the peer can run.
+        // No hold here after a send: the caller first has to report the socket's port, before the peer can run.
         if result > 0 && !(kind == Kind::Socket && self.is_output) {
             preemption::point();
         }

@@ -1,4 +1,5 @@
-//! Waits for several descriptors, for signals, for children and for file locks.
+//! Replaces the calls that wait for several descriptors, for signals, for children and for file locks. Each is retried
+//! without blocking, while the thread waits in virtual time.
 
 use crate::clock::Timeval;
 use crate::handlers::SigInfo;
@@ -24,7 +25,7 @@ fn with_timeout(timeout: Option<&Timespec>, nothing: isize, mut attempt: impl Fn
     to_c(result) as c_int
 }
 
-/// A wait for a device has to take real time, although nothing has been read yet.
+/// Reports the awaited descriptors before anything is read from them, because a wait for a device must take real time.
 fn report_awaited(descriptors: impl Iterator<Item = c_int>) {
     for descriptor in descriptors.filter(|descriptor| *descriptor >= 0) {
         kind_of(descriptor).report_use(descriptor);

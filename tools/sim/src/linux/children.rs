@@ -1,4 +1,4 @@
-//! Child processes.
+//! Forks, reaps and kills child processes, and sends them signals on behalf of other processes.
 
 use super::procfs::{self, Status};
 use crate::protocol::FORWARDED_SIGNAL;
@@ -56,7 +56,7 @@ pub enum Reaped {
     NoChildren,
 }
 
-/// Reaps a child that has ended. The kernel answers under the lock with which it reports a death to a parent. So after
+/// Reaps a child that has ended. The kernel takes the same lock here as when it reports a death to a parent. So after
 /// this call, SIGCHLD has been sent for each process that was seen dead before.
 pub fn reap() -> Reaped {
     let mut status = 0;
@@ -90,7 +90,7 @@ fn signal_info(signal: i32, code: i32, origin: u64, value: u64) -> [u64; 16] {
     info
 }
 
-/// Sends a signal as a POSIX timer does. `flock -w` ignores any other.
+/// Sends a signal with the code of a POSIX timer. `flock -w` ignores its timeout signal without that code.
 pub fn send_timer_signal(pid: Pid, signal: i32, value: u64) {
     let info = signal_info(signal, libc::SI_TIMER, 0, value);
     // SAFETY: `info` has the size of a `siginfo_t`.

@@ -30,7 +30,7 @@ pub fn catch() -> nix::Result<()> {
     signals.into_iter().try_for_each(|signal| set(signal, SigHandler::Handler(on_signal)))
 }
 
-/// For a supervisor: takes signals only from its parent, not from the terminal, and watches that parent.
+/// For a supervisor: detaches from the terminal's signals, and requests [`ORPHANED`] when the parent dies.
 pub fn follow(parent: Pid) -> nix::Result<()> {
     nix::unistd::setsid()?;
     nix::sys::prctl::set_pdeathsig(ORPHANED)?;

@@ -81,7 +81,7 @@ pub fn launch(mut command: Command) -> Result<Launched, Error> {
     Ok(Launched { pid, listener, has_random_addresses: report[1] != 0 })
 }
 
-/// Waking a thread on another CPU takes several times as long.
+/// Pins the supervisor and the command to one CPU, because waking a thread on another CPU takes several times as long.
 fn share_one_cpu(command: Pid) -> nix::Result<()> {
     let mut cpu = CpuSet::new();
     cpu.set(sched_getcpu()?)?;

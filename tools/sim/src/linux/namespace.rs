@@ -9,7 +9,7 @@ use std::io;
 use std::net::UdpSocket;
 use std::os::fd::AsRawFd;
 
-/// Finds out in a child whether [`enter_network`] works. Ubuntu lets it fail halfway.
+/// Tests in a child process whether [`enter_network`] works, because on Ubuntu it can fail halfway.
 pub fn try_network() -> Result<(), Errno> {
     let child =
         children::fork(|| enter_network().err().map_or(0, |error| error.raw_os_error().unwrap_or(libc::EPERM)))?;
@@ -65,7 +65,7 @@ fn start_loopback() -> io::Result<()> {
     Ok(())
 }
 
-/// The command loads its library through `/proc` from this process, which must not have more rights than the command.
+/// Needed because the command loads its library through this process's `/proc`, which requires at least equal rights.
 fn drop_capabilities() -> io::Result<()> {
     const VERSION_3: u32 = 0x2008_0522;
     // SAFETY: these are the header for this process, and two empty sets of capabilities.

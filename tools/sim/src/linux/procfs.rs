@@ -1,4 +1,4 @@
-//! What `/proc` shows of a thread or a process.
+//! Reads the state of threads and processes from `/proc`, and accesses their memory through it.
 
 use crate::protocol::Timespec;
 use nix::unistd::Pid;
@@ -29,7 +29,7 @@ pub fn activity(tid: Pid, is_leader: bool) -> Activity {
         'Z' if is_leader => Activity::Dead,
         'T' => Activity::Stopped,
         't' => Activity::Traced,
-        // A thread that was preempted on its way to sleep has this state, too. The second file tells the two apart.
+        // A thread that was preempted just before it slept has this state too, but shows no system call.
         'S' if stat.flags & EXITING_OR_SIGNALED == 0 => {
             let call = read_to_string(format!("/proc/{tid}/syscall")).unwrap_or_default();
             let number = call.split(' ').next().and_then(|number| number.parse().ok());
@@ -132,7 +132,7 @@ pub fn has_abstract_socket(pid: Pid, name: &str) -> bool {
     String::from_utf8_lossy(&sockets).lines().any(|line| line.split_once(" @").is_some_and(|(_, found)| found == name))
 }
 
-/// Whether a thread that sleeps in a system call may wait for a file system. One that runs just now shows no call.
+/// Whether a thread may be waiting for a file system. Also true if it is running just now, and so shows no call.
 pub fn waits_for_files(tid: Pid, memory: &ProcessMemory) -> bool {
     let call = read_to_string(format!("/proc/{tid}/syscall")).unwrap_or_default();
     let mut fields = call.split(' ');

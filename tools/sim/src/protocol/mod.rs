@@ -20,12 +20,12 @@ pub const CPUS: u32 = 4;
 #[repr(C)]
 pub struct Page {
     pub now: AtomicU64,
-    /// How many more scheduling points (such as clock readings and waits) the running thread may reach before it has to
-    /// send [`request::OUT_OF_FUEL`].
+    /// A countdown of the scheduling points (such as clock readings and waits) that the running thread may pass. At
+    /// zero it sends [`request::OUT_OF_FUEL`], so that the supervisor can preempt it.
     pub fuel: AtomicU32,
     /// Set after a call that may have ended another thread's wait for a descriptor.
     pub has_io: AtomicBool,
-    /// Set after a call that asks whether something has come. A loop without such calls may be computing.
+    /// Set after a call that polls for input. A busy loop without such calls may be computing rather than waiting.
     pub has_polled: AtomicBool,
     /// Set after a write to a pseudo terminal, until a reader has waited for the kernel to pass the bytes on.
     pub has_terminal_output: AtomicBool,
@@ -39,7 +39,7 @@ pub struct Page {
     pub shows_stacks: AtomicBool,
     /// The pipes and sockets that the command has inherited.
     pub inherited: [FileId; 16],
-    /// When the run has started by the clock of the files, in nanoseconds since 1970.
+    /// The real start of the run, by the clock of file timestamps, in nanoseconds since 1970.
     pub real_start: AtomicU64,
     /// The file system of `SHOAL_DIR`, as a `dev_t`.
     pub memory_device: AtomicU64,
@@ -56,8 +56,8 @@ pub struct FileId {
 /// A request is a call of `sched_getparam` with one of these numbers instead of a PID. Container runtimes allow that
 /// call. Up to four arguments follow, and then a serial number, by which the supervisor recognizes a restarted call.
 pub mod request {
-    /// A program has started. Returns a descriptor of the [`Page`](super::Page) in the lower half, and a salt in the
-    /// upper half. Unless that is 0, it changes the addresses and hashes of objects.
+    /// A program has started. Returns a descriptor of the [`Page`](super::Page) in the lower 32 bits, and a salt in the
+    /// upper ones. A salt other than 0 changes the addresses and hashes of objects.
     pub const HELLO: i32 = -7001;
     /// The thread has nothing to do until a time (first argument) or an [`event`](super::event) (second argument).
     /// Returns 0, [`RESTARTED`](super::RESTARTED) or `EINTR`.
@@ -67,9 +67,9 @@ pub mod request {
     /// The thread is about to call `execve`.
     pub const EXEC: i32 = -7004;
     pub const EXEC_FAILED: i32 = -7005;
-    /// The thread has reached an [`Operation`](super::Operation) (first argument). The other arguments depend on that
-    /// operation. Returns an [`directive`](super::directive), after which the thread asks again. Otherwise it returns
-    /// for how many nanoseconds the thread has to sleep because of `--cost`.
+    /// The thread has reached an [`Operation`](super::Operation) (first argument), on which the other arguments depend.
+    /// Returns either a [`directive`](super::directive), after which the thread repeats the request, or the nanoseconds
+    /// that the thread has to sleep because of `--cost`.
     pub const OPERATION: i32 = -7006;
     /// The thread uses a descriptor (the argument) whose data may come from outside the run.
     pub const OUTSIDE: i32 = -7007;
@@ -88,9 +88,9 @@ pub mod request {
     pub const CONGESTED: i32 = -7012;
     /// The thread has read the real clock through the vDSO.
     pub const REAL_CLOCK: i32 = -7013;
-    /// The thread has reached a [preemption point](super::preemption) (upper half of the first argument) for the Nth
-    /// time (lower half), and has a ticket (second argument). In Python, the address of the file's path and the line
-    /// follow. Returns an [`directive`](super::directive), or 0.
+    /// The thread has reached a [preemption point](super::preemption). The first argument has its location (upper half)
+    /// and hit count (lower half), and the second is the hit's random ticket. For Python, the address of the file's
+    /// path and the line follow. Returns a [`directive`](super::directive), or 0.
     pub const PREEMPTION: i32 = -7014;
     /// The thread stays where it is until a time (the argument). With 0, it only lets the other threads run first.
     pub const HOLD: i32 = -7015;
@@ -166,8 +166,8 @@ pub mod event {
 /// A signal handler with `SA_RESTART` has run during [`request::IDLE`].
 pub const RESTARTED: isize = 1;
 
-/// Linux lets no process send a signal in the name of another with the codes of `kill` and `tgkill`. So such a signal
-/// arrives as if from `sigqueue`, with this value and its true code in the lower half.
+/// Marks a signal that the supervisor sends on behalf of another process. Linux forbids the `si_code` of `kill` and
+/// `tgkill` for that, so the signal arrives as if from `sigqueue`, with this value and the true code in its lower half.
 pub const FORWARDED_SIGNAL: u64 = 0x5348_4f41 << 32;
 
 /// Makes a thread send [`request::STACK`], at the end of a run that hangs. It is a real-time signal.

@@ -1,15 +1,19 @@
-//! Preemption points: the locations in a program's code at which a thread can be held. The documentation and the
-//! messages call them "places".
+//! Preemption points: the locations in a program's code at which a seed can *hold* a thread, that is, switch to another
+//! thread or delay it. The documentation and the messages call them "places".
 //!
-//! A run hits them millions of times, so the preloaded library counts the hits itself. It reports only the hits that
-//! the seed has drawn, and those that an option watches. For the draw, each hit gets a random number (its ticket),
-//! which depends only on the seed, the location and the count. So a hit without a hold has no effect on the run, and
-//! the list of the holds is enough to repeat the run.
+//! Each pass through such a location is a *hit*. There are millions, so the preloaded library counts them itself, and
+//! reports only two kinds to the supervisor:
+//!
+//! - *Drawn* hits. Each hit gets a random number, its *ticket*, and is drawn if that is below a threshold.
+//! - *Watched* hits, which an option or a replay names.
+//!
+//! A ticket depends only on the seed, the location and the count. So a hit without a hold has no effect on the run, and
+//! the list of holds is enough to repeat the run.
 
 use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 
 const COUNTERS: usize = 1 << 18;
-/// The search for a free counter ends after this many others.
+/// The limit of linear probing in `counters`.
 const MAX_PROBES: usize = 16;
 const WATCH_WORDS: usize = 1 << 13;
 /// Stands for every hit of a preemption point. Hits count from 1.
@@ -17,6 +21,7 @@ pub const EVERY_HIT: u32 = 0;
 /// The chance at which every hit is drawn.
 pub const CERTAIN: u32 = u32::MAX;
 
+/// The hit counts, and the settings that decide which hits are reported. This is part of the shared page.
 #[repr(C)]
 pub struct PreemptionPoints {
     /// Whether hits are counted at all.
@@ -25,16 +30,16 @@ pub struct PreemptionPoints {
     pub are_all_watched: AtomicBool,
     /// A hash of the name of the running process. Processes of one name share their counts, as they do for operations.
     pub who: AtomicU32,
-    /// Decides the tickets of the running process.
+    /// The seed for the tickets of the running process.
     pub key: AtomicU64,
     /// Whether all hits of a preemption point share one random number.
     pub is_drawn_by_location: AtomicBool,
-    /// This many hits of a preemption point have the full chance, as many again have half of it, and so on. Otherwise a
-    /// loop would get all the holds.
+    /// The first N hits of a preemption point have the full chance, the next N half of it, the next N a third, and so
+    /// on. Otherwise a loop would get all the holds.
     pub early_hits: AtomicU32,
     /// A hit is drawn if its ticket is below this number.
     pub chance: AtomicU32,
-    /// The same, once the running thread may have ended another one's wait for a descriptor.
+    /// Replaces `chance` once the running thread has done I/O that may have woken another thread.
     pub chance_after_io: AtomicU32,
     /// A Bloom filter of the watched hits.
     watched: [AtomicU64; WATCH_WORDS],
@@ -55,7 +60,8 @@ impl PreemptionPoints {
         Some(hit)
     }
 
-    /// A random number for a hit. The lower it is, the more likely is a hold.
+    /// The ticket of a hit. A low ticket makes a hold likely, so it is divided by `weight`, by which the caller favours
+    /// a location, and multiplied by a factor that grows after each `early_hits` hits.
     pub fn ticket(&self, location: u32, hit: u32, weight: u32) -> u32 {
         let of_location = mix(self.key.load(Relaxed), location);
         let random = if self.is_drawn_by_location.load(Relaxed) { of_location } else { mix(of_location, hit) };

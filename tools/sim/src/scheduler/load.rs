@@ -1,8 +1,9 @@
-//! Lets time pass for a thread that never sleeps.
+//! Advances virtual time for a thread that never sleeps.
 //!
-//! Such a thread may poll until a deadline, which then has to come in little real time. Or it may compute and check its
-//! deadline at each step, which then must not come. A loop that asks for messages, descriptors or futexes counts as
-//! polling, and its rounds soon take long. A loop that only reads a clock could be either, so it slows down gradually.
+//! Such a thread may be polling until a deadline, and then virtual time should pass quickly. Or it may be computing and
+//! checking a deadline, and then time should hardly pass. A loop that checks for messages, descriptors or futexes
+//! counts as polling, so the pause after each round grows quickly. A loop that only reads a clock could be either, so
+//! its pauses grow slowly.
 
 use crate::protocol::SECOND;
 
@@ -21,7 +22,7 @@ const WORK_PER_NANOSECOND: u64 = 50;
 /// What a thread has done since it has last slept.
 #[derive(Clone, Copy, Default)]
 pub struct Load {
-    /// Calls and readings of a clock.
+    /// The number of clock readings, with `CALL_WORK` for each supervised call.
     pub work: u64,
     /// The virtual time that has passed for rounds that only read a clock.
     pub charged: u64,
@@ -50,7 +51,7 @@ impl Load {
         BUSY_WORK.saturating_sub(self.work).max(BUSY_FUEL) as u32
     }
 
-    /// Ends a round, and returns how long it takes.
+    /// Ends a round of the loop, and returns the virtual time that the thread has to pause.
     pub(super) fn next_pause(&mut self) -> u64 {
         let readings = (self.work - self.work_before_round).min(BUSY_FUEL);
         self.work_before_round = self.work;

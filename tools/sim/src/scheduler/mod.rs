@@ -3,7 +3,8 @@
 //!
 //! A thread is running, ready, or waiting. The supervisor reports what the running thread does, and calls
 //! [`Scheduler::next`] when that thread has yielded. If no thread is ready, the answer is the time to which the clock
-//! may jump. Nothing here is random: threads run in the order in which they became ready.
+//! may jump. Nothing here is random: threads run in the order in which they became ready, unless a `Rank` puts them
+//! last. A *switch* is a preemption that a seed or an option injects.
 
 mod load;
 #[cfg(test)]
@@ -21,7 +22,7 @@ pub const HORIZON: u64 = START + 10 * 365 * 86_400 * SECOND;
 const MAX_DEFERRAL: u64 = 10 * MILLISECOND;
 /// Some events are not reported, such as the `close` inside `fclose`. Waiting threads notice them after this time.
 const RETRY_PERIOD: u64 = 100 * MILLISECOND;
-/// Python asks for its interpreter's lock again after this time.
+/// A Python thread that waits for the interpreter's lock times out and retries after this time.
 const LOCK_RETRY_TIME: u64 = 5 * MILLISECOND;
 
 /// Threads are numbered in the order of their creation.
@@ -92,7 +93,7 @@ enum Rank {
 enum State {
     /// The thread has its turn, or runs outside of the schedule.
     Running,
-    /// The thread may run from `at` on. Its rank counts for [`MAX_DEFERRAL`].
+    /// The thread may run from `at` on. After [`MAX_DEFERRAL`], its rank is treated as `Usual`.
     Ready {
         at: u64,
         wake: Wake,
@@ -195,7 +196,8 @@ impl Scheduler {
     pub fn candidates(&self, now: u64, has_io: bool) -> Candidates {
         let is_candidate = |thread: &&Thread| match &thread.state {
             State::Waiting { cause: Awaited::Io, .. } if has_io => true,
-            // It may be waiting for the lock of Python's interpreter, unless a switch has just brought nothing.
+            // A short timeout may be a wait for Python's lock. But ignore it if the last switch let no other thread
+            // run.
             State::Waiting { cause: Awaited::Futex { .. }, until } if !self.has_run_again => {
                 *until <= now + LOCK_RETRY_TIME
             }
@@ -252,8 +254,8 @@ impl Scheduler {
         is_busy
     }
 
-    /// A scheduling point after the thread has woken a subscriber. That subscriber finishes its work before the thread
-    /// goes on, so a burst of messages overflows no queue.
+    /// Yields after the thread has woken a subscriber. The subscriber then finishes its work before the thread
+    /// continues, so a burst of messages overflows no queue.
     pub fn defer_to_woken(&mut self, id: ThreadId, now: u64) {
         if !self.interrupt_busy_loop(id, now) {
             self.enter(id, State::Ready { at: now, wake: Wake::Turn, rank: Rank::Deferred });
@@ -321,8 +323,8 @@ impl Scheduler {
         waiters.len()
     }
 
-    /// Threads that only wake each other, as those of a multi-threaded executor can, form one busy loop. So a thread
-    /// that `waker` is about to wake keeps its load, up to that of the waker.
+    /// Threads that only wake each other, as in a multi-threaded executor, form one busy loop. So the `woken` thread
+    /// gets back the load that it had before it slept, but at most that of `waker`.
     pub fn share_load(&mut self, waker: ThreadId, woken: ThreadId) {
         let limit = *self.load(waker);
         let thread = self.thread(woken);

@@ -1,4 +1,4 @@
-//! `--shrink`: reduces a failing seed to the fewest holds that fail in the same way.
+//! `--shrink`: reduces a failing seed to the fewest *holds* (injected switches and delays) that fail in the same way.
 //!
 //! A seed's run is the undisturbed run (seed 0) with a list of holds, so a replay of that list is the same run. Each
 //! hold is named by its process, its operation or preemption point, and a count. Most names stay valid when other holds
@@ -25,14 +25,14 @@ use crate::terminal::print;
 use crate::trial::Trial;
 use trials::Trials;
 
-/// If many holds remain, the report shows the last ones, and the test is the seed.
+/// If many holds remain, the report shows this many of the last ones, and its test command uses the seed.
 const MAX_SHOWN_OF_MANY: usize = 3;
 
 /// Returns the status of the seed.
 pub fn run(runner: &Runner) -> Result<u8, Error> {
     let seed = runner.options.seed.unwrap_or(0);
     let mut trials = Trials::new(runner);
-    let plain = trials.run_undisturbed(seed)?;
+    let undisturbed = trials.run_undisturbed(seed)?;
     let failure = trials.run_seed(seed)?;
     let status = failure.outcome.status;
     if status == 0 {
@@ -42,8 +42,8 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
         print(format_args!("seed {seed} is not repeatable, so what follows may be chance: {cause}"));
     }
     trials.set_goal(&failure)?;
-    let start = plain.folders.created;
-    let (text, mut trial) = report(&mut trials, failure, plain)?;
+    let start = undisturbed.folders.created;
+    let (text, mut trial) = report(&mut trials, failure, undisturbed)?;
     let waits = if hangs(&trial) { sources::describe_hang(&stacks(&mut trials, &trial)?) } else { String::new() };
     let command_line = trial.command_line(runner.options, &[]);
     let again = repeat::alone(runner, &command_line, &mut trial, &trials.baseline, start)?;
@@ -57,10 +57,10 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
     Ok(status)
 }
 
-/// What has been found, and the run that shows the failure.
-fn report(trials: &mut Trials, failure: Trial, plain: Trial) -> Result<(String, Trial), Error> {
-    if trials.matches_goal(&plain) {
-        return report_undisturbed(trials, plain);
+/// Shrinks the failure. Returns the text of the report, and the run that shows the failure.
+fn report(trials: &mut Trials, failure: Trial, undisturbed: Trial) -> Result<(String, Trial), Error> {
+    if trials.matches_goal(&undisturbed) {
+        return report_undisturbed(trials, undisturbed);
     }
     let Some(replay) = search::fewest_holds(trials, &failure.holds()?)? else {
         return Ok(("fails, but a replay of its switches and delays does not".into(), failure));
@@ -74,21 +74,22 @@ fn report(trials: &mut Trials, failure: Trial, plain: Trial) -> Result<(String, 
         );
         return Ok((text, failure));
     };
-    let order = order::describe(&trial, &plain)?;
+    let order = order::describe(&trial, &undisturbed)?;
     Ok((format!("fails if {}", conditions(trials, &trial, &order)?), trial))
 }
 
-/// A race can also be lost in the undisturbed run. Then the holds that make the command pass show where it is.
-fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<(String, Trial), Error> {
+/// For a command that also fails without any hold. It may still be a race, so find the holds that make it pass.
+fn report_undisturbed(trials: &mut Trials, undisturbed: Trial) -> Result<(String, Trial), Error> {
     let Some(failure) = trials.fails(Plan { random_seed: 0, ..trials.base.clone() })? else {
         let text = "fails without any delay, because of its random numbers or its order of objects in sets and maps";
-        return Ok((text.into(), plain));
+        return Ok((text.into(), undisturbed));
     };
     let text = "fails without any delay, also without the seed";
     let Some(passing) = trials.find_passing_seed()? else { return Ok((text.into(), failure)) };
-    let plain = trials.run_undisturbed(passing.plan.seed)?;
+    let undisturbed = trials.run_undisturbed(passing.plan.seed)?;
     trials.set_goal(&passing)?;
-    let replay = if trials.matches_goal(&plain) { None } else { search::fewest_holds(trials, &passing.holds()?)? };
+    let replay =
+        if trials.matches_goal(&undisturbed) { None } else { search::fewest_holds(trials, &passing.holds()?)? };
     let fix = match replay.map(|replay| simplify::as_options(trials, &replay)).transpose()?.flatten() {
         Some(trial) => format!("It is a race: the command passes if {}", conditions(trials, &trial, "")?),
         None => format!("Seed {} passes", passing.plan.seed),
@@ -96,7 +97,7 @@ fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<(String, Tria
     Ok((format!("{text}. {fix}"), failure))
 }
 
-/// The options of a trial in words, the `order` that they have changed, and where they have held the threads.
+/// Describes a trial's delays in words, followed by the changed `order` and the source lines of the holds.
 fn conditions(trials: &mut Trials, trial: &Trial, order: &str) -> Result<String, Error> {
     let delays = &trial.plan.delays;
     let sources = sources::describe(&stacks(trials, trial)?, delays.len());
@@ -104,7 +105,7 @@ fn conditions(trials: &mut Trials, trial: &Trial, order: &str) -> Result<String,
     Ok(conditions + order + &sources.text)
 }
 
-/// Repeats a trial, for the stacks of its threads. The stacks of a run that ends in another way would explain nothing.
+/// Repeats a trial to record its stacks. Returns none if the repetition ends differently, as they would mislead.
 fn stacks(trials: &mut Trials, trial: &Trial) -> Result<Vec<Stack>, Error> {
     let again = trials.run(Plan { purpose: Purpose::Explain, ..trial.plan.clone() })?;
     let stacks: Vec<Stack> = again.read(STACKS_FILE)?;

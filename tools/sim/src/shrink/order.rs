@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, HashMap};
 /// Every node has these, and hardly any test depends on them.
 const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
 
-/// The order of two operations is compared if they belong to the same group, which is a topic, a service or a node.
+/// Maps an operation to its group (a topic, service or node), if any. Only operations of one group are compared.
 type Group = fn(&Event) -> Option<&str>;
 
 fn of_sending(Event { point, .. }: &Event) -> Option<&str> {
@@ -30,8 +30,9 @@ fn of_node(Event { point, .. }: &Event) -> Option<&str> {
     Some(&point.who)
 }
 
-/// Names the pair of operations whose order has changed. If several pairs have, nothing shows which of them the failure
-/// needs, so the text is empty. A node's other operations count only if its messages and calls keep their order.
+/// Describes the one pair of operations whose order has changed. With several pairs it is unknown which one causes the
+/// failure, so the text is empty. Messages and calls are compared first, and other operations only if those kept their
+/// order.
 pub fn describe(failure: &Trial, undisturbed: &Trial) -> Result<String, Error> {
     let (failing, usual) = (operations_of(failure)?, operations_of(undisturbed)?);
     let changed = |early, late| reorderings(&failing, &usual, early, late);
@@ -53,19 +54,20 @@ fn operations_of(trial: &Trial) -> Result<Vec<Event>, Error> {
     Ok(events)
 }
 
-/// Pairs each overtaken operation of the group `late` with the first one of the group `early` that overtakes it.
+/// Finds each operation selected by `late` that was overtaken by one selected by `early`, with the first that did so.
 fn reorderings<'a>(failing: &'a [Event], usual: &'a [Event], early: Group, late: Group) -> Vec<(&'a Event, &'a Point)> {
     let positions: HashMap<_, _> = usual.iter().enumerate().map(|(index, event)| (&event.point, index)).collect();
-    let mut due: BTreeSet<_> = usual.iter().enumerate().filter_map(|(index, it)| Some((late(it)?, index))).collect();
+    let mut not_yet_seen: BTreeSet<_> =
+        usual.iter().enumerate().filter_map(|(index, it)| Some((late(it)?, index))).collect();
     let mut pairs = Vec::new();
     for event in failing {
         let Some(&position) = positions.get(&event.point) else { continue };
         if let Some(group) = late(event) {
-            due.remove(&(group, position));
+            not_yet_seen.remove(&(group, position));
         }
         let Some(group) = early(event) else { continue };
-        while let Some(&(_, overtaken)) = due.range((group, 0)..(group, position)).next() {
-            due.remove(&(group, overtaken));
+        while let Some(&(_, overtaken)) = not_yet_seen.range((group, 0)..(group, position)).next() {
+            not_yet_seen.remove(&(group, overtaken));
             pairs.push((event, &usual[overtaken].point));
         }
     }

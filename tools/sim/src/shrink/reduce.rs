@@ -1,4 +1,4 @@
-//! Searches for the smallest input that still fails. Each test is a whole run, so these use few of them.
+//! Searches for the smallest input that still fails. Each test is a whole run, so the searches use few tests.
 
 use crate::error::Error;
 
@@ -27,8 +27,8 @@ pub fn fewest<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> Result
     Ok(())
 }
 
-/// Replaces a time that fails by a round one up to `limit`: one step above the shortest that fails, so that it still
-/// fails after a small change of the code.
+/// Rounds a failing delay to the 1-2-5 series, up to `limit`. Returns one step above the shortest that fails, so that
+/// it still fails after a small change of the code.
 pub fn round_time(time: u64, limit: u64, mut fails: impl FnMut(u64) -> Result<bool, Error>) -> Result<u64, Error> {
     let decades = std::iter::successors(Some(SHORTEST), |decade| decade.checked_mul(10));
     let mut steps: Vec<u64> = decades

@@ -1,4 +1,6 @@
-//! Removes holds from a seed's list while its failure remains.
+//! Removes holds (injected switches and delays) from a seed's list, as long as the run still fails in the same way.
+//!
+//! A *point* is an operation or a code location, and a *hit* is one numbered occurrence of it.
 
 use super::reduce;
 use super::trials::Trials;
@@ -24,7 +26,7 @@ struct Search<'a, 'b> {
     last: Trial,
 }
 
-/// Returns the replay with the fewest holds, or `None` if not even that of all holds fails.
+/// Returns the failing replay with the fewest holds, or `None` if even a replay of all holds does not fail.
 pub fn fewest_holds(trials: &mut Trials, holds: &[Delay]) -> Result<Option<Trial>, Error> {
     let Some(last) = trials.fails_in_replay(holds)? else { return Ok(None) };
     let mut search = Search { trials, holds: holds.to_vec(), last };
@@ -74,7 +76,7 @@ impl Search<'_, '_> {
         self.holds.iter().map(|delay| delay.pattern.each()).filter(|point| known.insert(point.clone())).collect()
     }
 
-    /// The holds at one point stay or go together. They often have the same effect in each round of a loop.
+    /// Removes all holds of a point together, because they often have the same effect in each iteration of a loop.
     fn remove_points(&mut self) -> Result<(), Error> {
         reduce::fewest(self.points(), |points| {
             let points: HashSet<&Point> = points.iter().collect();
@@ -90,7 +92,7 @@ impl Search<'_, '_> {
         })
     }
 
-    /// Several stalls that add up can often be replaced by a longer one, and several switches by a short one.
+    /// Tries one delay in place of all holds. It can often replace several delays that add up, or several switches.
     fn stall_at_one_hit(&mut self) -> Result<(), Error> {
         let total: u64 = self.holds.iter().map(|delay| delay.hold.length()).sum();
         for Delay { pattern, .. } in self.holds.clone().into_iter().rev().take(MAX_SINGLE_POINTS) {
@@ -104,7 +106,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// A hold may be needed only because it changes the count of another. A switch at every hit needs no count.
+    /// Tries a switch at every hit of one point. A hold may be needed only because it shifts the hit number of another.
     fn switch_at_one_point(&mut self) -> Result<bool, Error> {
         let mut known = HashSet::new();
         let held = self.last.events()?.into_iter().rev().filter(|event| event.hold.is_some());

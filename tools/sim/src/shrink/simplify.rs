@@ -1,4 +1,5 @@
-//! Turns a few holds into options that are easy to read, and that survive a change of the code.
+//! Turns the few remaining holds of a seed into `--delay` and `--switch` options that are easy to read, and that
+//! survive a change of the code.
 
 use super::reduce;
 use super::trials::Trials;
@@ -10,7 +11,8 @@ use crate::protocol::Operation;
 use crate::trial::Trial;
 
 const MAX_OPTIONS: usize = 8;
-/// A Python thread keeps the interpreter's lock at an operation. Another one has to wait 5 ms to ask for the lock.
+/// Added to a delay that moves to an operation. There a Python thread keeps the interpreter's lock, and another thread
+/// waits 5 ms before it requests that lock.
 const TIME_FOR_INTERPRETER: u64 = 10_000_000;
 
 /// The plan of `last` has the simplest options that are known to fail.
@@ -19,7 +21,7 @@ struct Simplifier<'a, 'b> {
     last: Trial,
 }
 
-/// Returns a run whose plan has the options. `None` if the replay has too many holds, or if they pass as options.
+/// Returns a failing run whose plan has the options. `None`: there are too many holds, or as options they do not fail.
 pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, Error> {
     let events = replay.events()?;
     let mut delays = replay.holds()?;
@@ -55,7 +57,8 @@ impl Simplifier<'_, '_> {
         Ok(true)
     }
 
-    /// An option may have been needed only for the count of a preemption point that has since become an operation.
+    /// Drops options that only shifted the hit number of a preemption point which has since been replaced by an
+    /// operation.
     fn drop_needless(&mut self) -> Result<(), Error> {
         reduce::fewest(self.delays(), |fewer| {
             let Some(trial) = self.trials.fails_with(fewer)? else { return Ok(false) };
@@ -64,8 +67,8 @@ impl Simplifier<'_, '_> {
         })
     }
 
-    /// A stall at a preemption point may need no time at all. If it does, it often works at the thread's next or
-    /// previous operation.
+    /// Tries to replace a delay at a preemption point by a switch, or else to move it to the thread's next or previous
+    /// operation.
     fn prefer_switch_or_operation(&mut self, index: usize) -> Result<(), Error> {
         let Delay { pattern, hold } = self.delays().swap_remove(index);
         let is_stall_in_code = pattern.operation == Operation::At && hold != Hold::Switch;
@@ -98,7 +101,7 @@ impl Simplifier<'_, '_> {
     }
 }
 
-/// An operation needs no number if it occurs only once.
+/// The pattern for a point. It omits the number of an operation that occurs only once.
 fn pattern_of(point: &Point, events: &[Event]) -> Point {
     let each = point.each();
     if point.operation == Operation::At || events.iter().filter(|event| each.includes(&event.point)).count() > 1 {

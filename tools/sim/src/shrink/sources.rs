@@ -1,4 +1,5 @@
-//! Shows where each thread was held, what the other threads have run meanwhile, and where they wait in a hang.
+//! Formats the recorded stacks for the report of `--shrink`: where each thread was held (switched or delayed), what the
+//! other threads ran meanwhile, and where the threads wait in a hang.
 
 use super::symbols::{Line, Symbols};
 use crate::options::Delay;
@@ -39,6 +40,7 @@ impl Sources {
 
 /// Describes the last `count` holds of a run.
 pub fn describe(stacks: &[Stack], count: usize) -> Sources {
+    // Each part is the stack of a held thread, followed by the stacks of the threads that ran meanwhile.
     let mut parts: Vec<&[Stack]> = stacks.chunk_by(|_, next| matches!(next.occasion, Occasion::Meanwhile)).collect();
     parts.retain(|part| matches!(part[0].occasion, Occasion::Held(_)));
     parts.drain(..parts.len().saturating_sub(count));
@@ -98,7 +100,7 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
     waits.iter().map(describe).collect()
 }
 
-/// The stack without system code. If any frame has a source line, only the innermost frame may lack one.
+/// The stack without system code. If any frame has a source line, callers without one are dropped.
 fn own_lines(symbols: &mut Symbols, stack: &Stack) -> Vec<Line> {
     let mut lines = symbols.lines_without(&stack.frames, Line::is_system_code);
     lines.dedup();
@@ -134,7 +136,7 @@ fn listed(heading: &str, lines: &[Line]) -> String {
 /// A few of the lines that a thread has run.
 struct Excerpt {
     lines: Vec<Line>,
-    /// The index of the innermost frame of the held thread in whose file this thread has run.
+    /// The depth of the innermost frame of the held thread whose file this thread has run in. Lower is more relevant.
     distance: usize,
 }
 
@@ -150,8 +152,8 @@ impl Excerpt {
     }
 }
 
-/// The innermost wanted line of each stack, without repetitions. Of the lines in one function, the last shows which way
-/// the thread has taken.
+/// The innermost wanted line of each stack, without repetitions. Of consecutive lines in one function only the last is
+/// kept, which shows the branch that the thread took.
 fn visits(stacks: &[Vec<Line>], is_wanted: impl Fn(&Line) -> bool) -> Vec<Line> {
     let all = Vec::from_iter(stacks.iter().filter_map(|stack| stack.iter().find(|line| is_wanted(line))));
     let in_functions = all.chunk_by(|a, b| (&a.file, &a.function) == (&b.file, &b.function));

@@ -117,17 +117,17 @@ pub struct Symbols {
 
 impl Symbols {
     /// The lines of a stack, from the innermost on.
-    pub fn lines_without(&mut self, frames: &[Frame], is_left_out: fn(&Line) -> bool) -> Vec<Line> {
+    pub fn lines_without(&mut self, frames: &[Frame], is_skipped: fn(&Line) -> bool) -> Vec<Line> {
         for frame in frames {
             if !self.known.contains_key(frame) {
                 let lines = self.lines_of(frame);
                 self.known.insert(frame.clone(), lines);
             }
         }
-        frames.iter().flat_map(|frame| &self.known[frame]).filter(|line| !is_left_out(line)).cloned().collect()
+        frames.iter().flat_map(|frame| &self.known[frame]).filter(|line| !is_skipped(line)).cloned().collect()
     }
 
-    /// An inlined function adds a line.
+    /// The lines of one frame: one for the function, and one for each inlined call.
     fn lines_of(&mut self, frame: &Frame) -> Vec<Line> {
         let (binary, address) = match frame {
             Frame::Source { file, line, function } => {
@@ -160,7 +160,7 @@ fn source_lines(loader: &Loader, address: u64, symbol: &str) -> Vec<Line> {
             Some(Line { file: location.file?.into(), number: location.line?, function: function.unwrap_or_default() })
         })
         .collect();
-    // The symbol has the class, also if the debug information is only about lines.
+    // Prefer the symbol's name: it includes the class even if the debug information has only line tables.
     if let Some(outermost) = lines.last_mut().filter(|_| !symbol.starts_with("0x")) {
         outermost.function = symbol.into();
     }

@@ -1,4 +1,4 @@
-//! Runs the command again and again, and checks whether a run has failed like the seed.
+//! Makes the runs of `--shrink`, and checks whether each has failed with the same symptom as the seed.
 
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -12,14 +12,15 @@ use crate::trial::Trial;
 
 /// This many seeds are tried, to find one that passes.
 const MAX_SEEDS: u64 = 12;
-/// With more holds, the seed is the better command.
+/// A replay with more holds than this is too long to print as a command line.
 const MAX_PRINTED_HOLDS: usize = 200;
 
 pub struct Trials<'a> {
     pub runner: &'a Runner<'a>,
-    /// An undisturbed run.
+    /// The plan of an undisturbed run, from which the other plans are derived.
     pub base: Plan,
     pub baseline: Baseline,
+    /// The symptom that a run has to show to count as failing like the seed.
     goal: Option<Symptom>,
     /// The fewest holds that have failed so far, and their command line.
     best: Option<(usize, String)>,

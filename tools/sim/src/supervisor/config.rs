@@ -1,4 +1,4 @@
-//! The configuration of one run, and the output files that follow from it.
+//! The configuration of one run, and which output files a run creates for its purpose.
 
 use super::run_log::RunLog;
 use super::stacks::Stacks;
@@ -46,7 +46,7 @@ impl RunConfig<'_> {
                 run_log.timeline =
                     self.options.timeline.as_deref().map(LogFile::create).transpose()?.map(Timeline::new);
             }
-            // The log is compared, so it gets only the command's output.
+            // The outputs of the two runs are compared, so the supervisor's messages stay out of the log.
             Purpose::Check { .. } => run_log.trace = own(TRACE_FILE)?,
             Purpose::Search | Purpose::Alone => run_log.log = self.log()?,
             Purpose::Shrink | Purpose::Explain => {

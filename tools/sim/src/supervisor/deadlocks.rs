@@ -1,4 +1,5 @@
-//! Finds the nodes that wait for ever, also while others go on.
+//! Finds deadlocked nodes, even while other nodes keep running: service calls that cannot complete, callbacks that
+//! never return, and cycles of mutexes and joins.
 //!
 //! A [blocked](super::waits) thread alone is not a deadlock: idle workers and programs that wait for a signal are
 //! blocked too. Neither is a call without a response, because its caller may not need the response. A deadlock is
@@ -16,8 +17,8 @@ use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// While the run goes on, a likely deadlock has to be this old before it is reported. A proven one ends the run if no
-/// watchdog or signal has ended it within this time.
+/// The age at which a likely deadlock is reported while the run continues. A proven deadlock ends the run after this
+/// time, unless a watchdog or a signal of the program has resolved it.
 const DEADLOCK_TIMEOUT: u64 = 30 * SECOND;
 /// A callback's call is a likely deadlock if its own process has left it waiting for this long.
 const SUSPICIOUS_AGE: u64 = 5 * SECOND;
@@ -36,7 +37,7 @@ enum Finding {
     Likely(String),
 }
 
-/// A call whose request or response nothing has taken.
+/// A service call whose request or response no executor has taken.
 struct Stuck {
     /// The process that should take it.
     taker: Pid,
@@ -51,7 +52,7 @@ pub struct Deadlocks {
     pub next_search: u64,
     /// The latest count of [`World::changes`], and since when it has not changed.
     unchanged: (u64, u64),
-    /// Whether every thread of the run has come to wait without a timeout.
+    /// Whether every thread of the run has been found waiting without a timeout.
     pub is_at_a_standstill: bool,
     /// The reports, each with the time at which it was made.
     proven: BTreeMap<String, u64>,
@@ -92,9 +93,10 @@ impl Deadlocks {
                     point: event.point,
                     time: event.time,
                 };
-                let client = members.process_of(id).info.endpoints.get_mut(&endpoint);
-                if let Some(client) = client.filter(|_| call.callback.is_some() && call.had_server) {
-                    client.call.get_or_insert_with(|| call.clone());
+                if call.callback.is_some() && call.had_server {
+                    if let Some(client) = members.process_of(id).info.endpoints.get_mut(&endpoint) {
+                        client.call.get_or_insert_with(|| call.clone());
+                    }
                 }
                 members.thread(id).activity.call = Some(call);
             }
@@ -171,7 +173,7 @@ impl Deadlocks {
         };
         let mut findings: Vec<Finding> = world.members.threads.iter().filter_map(of_thread).collect();
 
-        // A callback that awaits a call gives its thread back, but keeps its callback group.
+        // A coroutine callback that awaits a call releases its thread, but still blocks its callback group.
         for pid in world.members.pids() {
             let clients = world.members.processes[&pid].info.endpoints.values();
             let mut calls: Vec<&OpenCall> = clients.filter_map(|client| client.call.as_ref()).collect();
@@ -243,7 +245,8 @@ impl Deadlocks {
     }
 }
 
-/// Serves [`request::CLIENTS`](crate::protocol::request::CLIENTS).
+/// Serves [`request::CLIENTS`](crate::protocol::request::CLIENTS): marks the calls of the clients in a wait set as
+/// awaited. Returns whether the process has other calls that are not.
 pub fn serve_clients(world: &mut World, id: ThreadId, clients: u64) -> bool {
     const DATA_OFFSET: u64 = 8;
     let process = world.members.process_of(id);
@@ -278,7 +281,7 @@ fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     is_blocked(world, id) && thread.activity.call.as_ref().is_some_and(awaits)
 }
 
-/// A thread has not spun since it began a callback, and no thread of its process can run or listens to anything.
+/// Reports a callback that seems never to have returned, if all threads of its process are blocked.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
     is_fully_blocked(world, thread.pid).then(|| {
         format!(
@@ -329,7 +332,7 @@ fn wait_cycle(world: &World, id: ThreadId) -> Option<String> {
     })
 }
 
-/// The supervisor does not see a callback return. It only sees the executor wait again.
+/// Says "in or after", because the supervisor does not see a callback return, but only the executor's next wait.
 fn in_callback(Point { operation, what, .. }: &Point) -> String {
     match operation {
         Operation::Timer => format!("in or after the callback of its timer with a period of {what}"),

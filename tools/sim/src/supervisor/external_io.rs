@@ -1,4 +1,5 @@
-//! Finds out whether a process talks to something outside the run.
+//! Detects sockets, devices and terminals that lead outside the run. Such I/O makes the run unrepeatable, and makes
+//! virtual time follow real time. Also decides when a run needs the host's network, or its lock on the host's ports.
 
 use super::world::World;
 use crate::error::Error;
@@ -13,7 +14,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The real time in which a peer outside the run would show itself. Gazebo sends a heartbeat each second.
+/// How long to wait, in real time, for a packet from a peer outside the run. Gazebo sends a heartbeat each second.
 const PEER_TIMEOUT: Duration = Duration::from_millis(1200);
 /// The ports of the `ros2` daemons of all domains. A daemon outside never sees the nodes of a run.
 const DAEMON_PORTS: std::ops::RangeInclusive<u16> = 11511..=11511 + 232;
@@ -22,7 +23,7 @@ pub struct ExternalIo<'a> {
     network: &'a Network,
     /// The ports of all sockets of the run.
     ports: HashSet<u16>,
-    /// The names of its Unix sockets. A datagram does not show its process.
+    /// The names of the run's Unix sockets, which are needed because a datagram does not identify its sender's process.
     unix_names: HashSet<String>,
     /// The ports that the run has chosen itself, so that a peer outside can know them.
     fixed_ports: HashSet<u16>,
@@ -38,31 +39,30 @@ impl<'a> ExternalIo<'a> {
         Self { network, ports, unix_names, fixed_ports, awaited, terminals }
     }
 
-    /// Acts before a socket gets an address. The arguments are those of
-    /// [`request::ADDRESS`](crate::protocol::request::ADDRESS).
-    pub fn prepare(&mut self, world: &mut World, id: ThreadId, [address, size, is_own]: [u64; 3]) {
+    /// Serves [`request::ADDRESS`](crate::protocol::request::ADDRESS), before a socket binds, connects or sends.
+    pub fn prepare(&mut self, world: &mut World, id: ThreadId, [address, size, is_bind]: [u64; 3]) {
         let mut raw: Address = [0; 128];
         let size = raw.len().min(size as usize);
         if world.members.memory(id).read_into(address, &mut raw[..size]).is_none() {
             return;
         }
         let address = internet_address(&raw);
-        if is_own != 0 && !matches!(self.network, Network::Own { .. }) {
+        if is_bind != 0 && !matches!(self.network, Network::Own { .. }) {
             self.fixed_ports.extend(address.map(|address| address.port()));
         }
         match self.network {
             Network::Own { may_leave: true } => {
                 let outside = match address {
-                    Some(address) => self.is_only_outside(address, is_own != 0).then(|| address.to_string()),
+                    Some(address) => self.is_only_outside(address, is_bind != 0).then(|| address.to_string()),
                     None => abstract_name(&raw)
-                        .filter(|name| is_own == 0 && procfs::has_abstract_socket(Pid::parent(), name)),
+                        .filter(|name| is_bind == 0 && procfs::has_abstract_socket(Pid::parent(), name)),
                 };
                 if let Some(outside) = outside {
                     world.failure =
                         Some(Error::NeedsHost(format!("{} needs the address {outside}", world.members.program(id))));
                 }
             }
-            Network::HostLocked(lock) if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) => {
+            Network::HostLocked(lock) if address.is_some_and(|address| self.may_meet_others(address, is_bind != 0)) => {
                 while !lock.try_lock() && !world.is_aborted() && interrupts::count() == 0 {
                     interrupts::sleep(Duration::from_millis(10));
                 }
@@ -71,22 +71,22 @@ impl<'a> ExternalIo<'a> {
         }
     }
 
-    /// Whether the network of the run lacks an address or a server that the host may have.
-    fn is_only_outside(&self, address: SocketAddr, is_own: bool) -> bool {
+    /// Whether this address or server can be reached only from the host's network, and not from the run's own.
+    fn is_only_outside(&self, address: SocketAddr, is_bind: bool) -> bool {
         let port = address.port();
         if !is_local(address.ip()) {
             return !address.ip().is_multicast();
         }
-        !is_own
+        !is_bind
             && !self.ports.contains(&port)
             && !DAEMON_PORTS.contains(&port)
             && procfs::is_served(Pid::parent(), port)
     }
 
     /// Whether another run on the host's network could use this address, too.
-    fn may_meet_others(&self, address: SocketAddr, is_own: bool) -> bool {
+    fn may_meet_others(&self, address: SocketAddr, is_bind: bool) -> bool {
         let belongs_to_others = is_local(address.ip()) && !self.ports.contains(&address.port());
-        address.port() != 0 && (is_own || belongs_to_others || address.ip().is_multicast())
+        address.port() != 0 && (is_bind || belongs_to_others || address.ip().is_multicast())
     }
 
     /// Checks the peer of a socket. The arguments are those of [`request::SOCKET`](crate::protocol::request::SOCKET).

@@ -1,4 +1,4 @@
-//! Futexes. The supervisor keeps the waiters, and the words stay in the memory of the processes.
+//! Emulates the futex system calls. The scheduler keeps the waiters, and the words stay in the processes' memory.
 
 use super::members::FutexWait;
 use super::world::{value, Served, Step, World};
@@ -35,7 +35,7 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
         libc::FUTEX_WAIT_BITSET => wait(world, id, word(), bits as u32, deadline(world, id, timeout, Some(clock))?),
         libc::FUTEX_WAKE => wake(world, id, key, ALL_BITS, number as u32),
         libc::FUTEX_WAKE_BITSET => wake(world, id, key, bits as u32, number as u32),
-        // Each waiter has to expect spurious wake-ups, so waking all is as good as moving them.
+        // Waiters must tolerate spurious wake-ups, so waking them all is as good as requeueing them.
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => wake(world, id, key, ALL_BITS, u32::MAX),
         libc::FUTEX_LOCK_PI => lock(world, id, key, address, deadline(world, id, timeout, Some(CLOCK_REALTIME))?),
         libc::FUTEX_LOCK_PI2 => lock(world, id, key, address, deadline(world, id, timeout, Some(clock))?),
@@ -81,15 +81,15 @@ fn write(world: &World, id: ThreadId, address: u64, word: u32) -> Result<(), Err
     world.members.memory(id).write(address, &word.to_ne_bytes()).ok_or(Errno::EFAULT)
 }
 
-/// Answers at a scheduling point.
-fn after_point(world: &mut World, id: ThreadId, answer: Answer) -> Served {
+/// Answers the call, and ends the thread's turn if it is in a busy loop.
+fn yield_if_busy(world: &mut World, id: ThreadId, answer: Answer) -> Served {
     Ok(if world.scheduler.interrupt_busy_loop(id, world.now()) { Step::Park(answer) } else { Step::Resume(answer) })
 }
 
 fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, FutexWait)>, bits: u32, until: u64) -> Served {
     for (_, FutexWait { address, expected, .. }) in &words {
         if expected.is_some() && *expected != Some(read(world, id, *address)?) {
-            return after_point(world, id, Answer::Error(Errno::EAGAIN));
+            return yield_if_busy(world, id, Answer::Error(Errno::EAGAIN));
         }
     }
     let is_listening = words.iter().any(|(key, _)| matches!(key, FutexKey::Shared { .. }));
@@ -110,14 +110,15 @@ fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -
     }
     let woken = world.scheduler.wake_futex(key, bits, count, world.now());
     let answer = Answer::Value(woken as i64);
-    // rclpy's signal handler wakes a thread, which crashes if the main thread ends the interpreter first. `recheck` may
-    // have woken that thread already.
+    // Let the woken threads run first after waking a subscriber, and always in a signal handler: rclpy's handler wakes
+    // a thread that crashes if the main thread ends the interpreter first. `woken` can be 0 there, because `recheck`
+    // may have woken that thread already.
     let is_in_handler = world.members.thread(id).was_interrupted;
     if is_in_handler || (woken > 0 && matches!(key, FutexKey::Shared { .. })) {
         world.scheduler.defer_to_woken(id, world.now());
         return Ok(Step::Park(answer));
     }
-    after_point(world, id, answer)
+    yield_if_busy(world, id, answer)
 }
 
 /// Takes a priority-inheriting lock if it has no owner.
@@ -151,7 +152,7 @@ fn unlock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Serve
     if let Some(&(next_owner, _)) = world.scheduler.waiters(key, ALL_BITS).first() {
         recheck_thread(world, next_owner);
     }
-    after_point(world, id, Answer::Value(0))
+    yield_if_busy(world, id, Answer::Value(0))
 }
 
 /// Wakes the waiters whose words the kernel has changed when a thread ended: for `pthread_join`, and for robust

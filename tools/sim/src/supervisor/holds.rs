@@ -1,4 +1,5 @@
-//! Decides where threads are held: by the options, by the seed, or by the replay of a seed.
+//! Decides where threads are *held*, that is, switched out or delayed: by the options, by the seed, or by the replay of
+//! a seed. A thread can be held before an operation, or at a hit of a preemption point.
 
 use super::world::World;
 use crate::error::Error;
@@ -19,14 +20,14 @@ pub struct Holds<'a> {
     strategy: Option<Strategy>,
     /// The longest time for which the seed has held a thread.
     pub longest: u64,
-    /// The time during which at least one thread is delayed, and when the last of those delays ends.
+    /// The total time during which at least one thread was delayed. `held_until` is the end of the latest delay.
     pub total: u64,
     held_until: u64,
     /// The names of the lines of Python, by their paths and numbers.
     lines: HashMap<(String, u64), String>,
     /// How often each operation has been reached. The keys have no number.
     counts: HashMap<Point, u32>,
-    /// The index of each delay that has been applied, with the process.
+    /// The index of each `--delay` or `--switch` that has matched, with the process in which it matched.
     applied: BTreeSet<(usize, u32)>,
 }
 
@@ -90,8 +91,10 @@ impl<'a> Holds<'a> {
         let [location_and_hit, ticket, file, line] = arguments;
         let (location, hit, ticket) = ((location_and_hit >> 32) as u32, location_and_hit as u32, ticket as u32);
         let is_drawn = world.page.preemption.is_drawn(ticket, world.page.has_io.load(Relaxed));
-        let strategy = self.strategy.as_mut().filter(|_| is_drawn);
-        let drawn = strategy.and_then(|strategy| strategy.hold(id, &candidates(world), ticket, world.now()));
+        let drawn = match &mut self.strategy {
+            Some(strategy) if is_drawn => strategy.hold(id, &candidates(world), ticket, world.now()),
+            _ => None,
+        };
         let what = match file {
             0 => format!("{location:#x}"),
             _ => {
@@ -109,18 +112,19 @@ impl<'a> Holds<'a> {
         Some(event)
     }
 
-    /// Adds the options and the replay to the `drawn` hold, and completes the event. Returns whether the thread is
-    /// held.
+    /// Combines the seed's `drawn` hold with the replay and the options, and sets the event's hold, delay and time.
+    /// Returns whether the thread is held.
     fn decide(&mut self, world: &mut World, id: ThreadId, event: &mut Event, drawn: Option<Hold>) -> bool {
         let point = &event.point;
         self.longest = self.longest.max(drawn.map_or(0, Hold::length));
         let replay = &self.plan.replay;
         let replayed = replay.get(point).or_else(|| replay.get(&point.each())).copied();
-        event.hold = drawn.or(replayed.filter(|_| self.plan.replayed_thread.is_none_or(|thread| thread == id.0)));
+        let is_replayed_thread = self.plan.replayed_thread.is_none_or(|thread| thread == id.0);
+        event.hold = drawn.or(if is_replayed_thread { replayed } else { None });
         let mut total = event.hold;
         for (index, Delay { pattern, hold }) in self.options.delays().chain(&self.plan.delays).enumerate() {
             let is_named = pattern.includes(point) || names_same_process(world, id, pattern, point);
-            // A program and its node often have the same name, but start late only once.
+            // A program and its node often have the same name. Delay only the first of their two starts.
             if is_named && (self.applied.insert((index, event.process)) || point.operation != Operation::Start) {
                 total = Some(total.map_or(*hold, |total| total.and(*hold)));
             }
@@ -168,8 +172,8 @@ impl<'a> Holds<'a> {
     }
 }
 
-/// `FILE:LINE@CHECKSUM`. The checksum covers the line and the one above it, so that an option does not name another
-/// line after the code has moved. Code without a file has none.
+/// Names a line of Python as `FILE:LINE@CHECKSUM`. The checksum covers the line and the one above it, so that an option
+/// does not match another line after the code has moved. Code without a file has no checksum.
 fn name_of_line(path: &str, line: usize) -> String {
     let name = format!("{}:{line}", path.rsplit('/').next().unwrap_or(path));
     let Some(Ok(text)) = Path::new(path).is_file().then(|| std::fs::read(path)) else { return name };
@@ -192,7 +196,7 @@ fn candidates(world: &World) -> Candidates {
     world.scheduler.candidates(world.now(), world.page.has_io.load(Relaxed))
 }
 
-/// The answer that makes a thread ask for the hold before an event.
+/// The answer that tells a thread to send `request::HOLD` before this event.
 pub fn directive_for(event: &Event) -> u64 {
     directive::HOLD | if event.delay > 0 { event.time } else { 0 }
 }

@@ -1,4 +1,4 @@
-//! The start and the end of threads, processes and programs.
+//! Serves the calls with which threads, processes and programs start and end: `clone`, `execve` and `exit`.
 
 use super::members::{Control, ThreadState};
 use super::nodes::ProcessInfo;
@@ -16,7 +16,7 @@ use std::fs::File;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-/// How long the end of a process is put off while SIGCHLD would interrupt a call of its parent that must not fail.
+/// How long an exit is postponed while its SIGCHLD would interrupt a call of the parent that must not fail.
 const EXIT_PAUSE: u64 = 100_000;
 
 pub fn serve_clone(world: &mut World, id: ThreadId, flags: i32) -> Served {
@@ -59,13 +59,13 @@ fn await_leak_check(world: &mut World, id: ThreadId) -> Served {
     Ok(Step::NoAnswer)
 }
 
-/// The supervisor could not know which process a PID of another namespace means.
+/// Refuses a new PID namespace, because the supervisor could not map its PIDs to processes.
 pub fn refuse_namespace(world: &mut World, id: ThreadId) -> Served {
     world.run_log.print(format_args!("{} may not create a PID namespace inside a run", world.members.program(id)));
     Err(Errno::EPERM)
 }
 
-/// Records that a process may have loaded another program, which has new memory and only this thread.
+/// Resets what is known of a process after a possible `execve`, which leaves new memory and only this thread.
 pub fn reload(world: &mut World, id: ThreadId) {
     let pid = world.members.thread(id).pid;
     let others: Vec<_> = world.members.threads_of(pid).filter(|other| *other != id).collect();
@@ -102,7 +102,7 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     Ok(Step::Park(answer))
 }
 
-/// Lets a program run freely if this call shows that it lacks the preloaded library. Returns whether it does.
+/// Stops supervising a program if this call shows that it lacks the preloaded library. Returns whether it was released.
 pub fn release_if_not_preloaded(world: &mut World, id: ThreadId, call: &Call) -> bool {
     let is_loader_call = matches!(call.number, libc::SYS_set_robust_list | libc::SYS_getrandom | libc::SYS_mmap)
         || matches!(call.request(), Some(request::HELLO | request::EXEC_FAILED));

@@ -44,7 +44,7 @@ impl MainLoop<'_> {
     /// Returns when all processes have ended, or when they have to be killed.
     pub fn run(&mut self) {
         quiescence::await_command(&mut self.world);
-        while !self.world.is_aborted() && !self.world.members.threads.is_empty() && self.do_what_is_due() {
+        while !self.world.is_aborted() && !self.world.members.threads.is_empty() && self.handle_due_events() {
             self.world.show_progress();
             if self.server.signals.deliver(&mut self.world) {
                 continue;
@@ -72,7 +72,7 @@ impl MainLoop<'_> {
     }
 
     /// Fires the timers, and checks whether the run has to end. Returns false if all processes have to be killed.
-    fn do_what_is_due(&mut self) -> bool {
+    fn handle_due_events(&mut self) -> bool {
         if self.hangs() {
             if let Some(stacks) = &mut self.server.operations.stacks {
                 stacks.record_hang(&self.world);
@@ -125,16 +125,16 @@ impl MainLoop<'_> {
             return self.pass_real_time(until, &unscheduled);
         }
         let is_anything_due = self.server.timers.next_expiry().min(self.timed_options.next_kill()) != NEVER;
-        let is_known = self.server.operations.deadlocks.is_at_a_standstill;
-        if self.ending.is_none() && !is_anything_due && !is_known && self.world.scheduler.is_stuck() {
+        let was_reported = self.server.operations.deadlocks.is_at_a_standstill;
+        if self.ending.is_none() && !is_anything_due && !was_reported && self.world.scheduler.is_stuck() {
             return self.handle_standstill();
         }
         let next_search = if self.ending.is_none() { self.server.operations.deadlocks.next_search } else { NEVER };
         self.world.page.now.fetch_max(until.min(next_search), Relaxed);
     }
 
-    /// Called when every thread waits without a timeout. A script may wait like this for the end of `--duration`, so
-    /// the run continues, unless `--timeout` has the same value.
+    /// Handles a standstill, in which every thread waits without a timeout. A script may wait like this for the end of
+    /// `--duration`, so the run then continues, unless a node is deadlocked or `--timeout` equals `--duration`.
     fn handle_standstill(&mut self) {
         if self.notice_outside_signals() {
             return;
@@ -205,7 +205,7 @@ impl Ending {
         Self { reason, next_time: world.now() + pause, signals_sent: 0 }
     }
 
-    /// Queues the signals that are due. Returns false once SIGKILL has had its time, too.
+    /// Queues the signals that are due. Returns false once the grace period after SIGKILL has passed.
     fn escalate(&mut self, world: &mut World, signals: &mut Signals) -> bool {
         if world.now() < self.next_time {
             return true;

@@ -1,4 +1,4 @@
-//! The threads and processes of a run.
+//! The supervisor's records of the threads and processes of a run. A *call* is a system call that it intercepts.
 
 use super::nodes::{ProcessInfo, ThreadActivity};
 use crate::linux::listener::{Answer, Call, Notification};
@@ -15,7 +15,7 @@ pub enum ThreadState {
     Arrived,
     /// The thread sleeps in a call that has been served, and gets this answer in its turn.
     Parked(Answer),
-    /// A debugger or a signal took the thread out of its call before this answer came.
+    /// A debugger or a signal interrupted the call before this answer could be delivered.
     Unanswered(Answer),
     Running,
     /// The thread runs or sleeps outside of the schedule, until its next call.
@@ -38,7 +38,7 @@ pub struct Thread {
     pub state: ThreadState,
     /// The latest call.
     pub notification: Notification,
-    /// The wait that a signal has interrupted. If it comes again, the handler had `SA_RESTART`.
+    /// The idle request that a signal has interrupted. If the thread repeats it, the handler had `SA_RESTART`.
     pub interrupted: Option<Call>,
     /// The futexes of the latest call.
     pub futexes: Vec<FutexWait>,
@@ -84,9 +84,9 @@ pub struct Inherited {
     /// Each process has its own random numbers, so that they do not depend on when the others draw theirs.
     pub random: fastrand::Rng,
     for_children: fastrand::Rng,
-    /// See [`request::HELLO`].
+    /// Varies the addresses and hashes of objects. See [`request::HELLO`].
     pub salt: u64,
-    /// By how much the seed has delayed this program and those that have started it.
+    /// The total start delay that the seed has given to this program and its ancestors.
     pub start_delay: u64,
 }
 

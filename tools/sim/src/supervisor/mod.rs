@@ -73,7 +73,7 @@ const DEFAULT_VARIABLES: [(&str, &str); 5] = [
 /// The clock of a seed starts up to this many nanoseconds late.
 const MAX_START_OFFSET: u64 = 400_000;
 
-/// Runs the command to its end, and leaves none of its processes. This process must have no other children or threads.
+/// Runs the command to its end, and kills all its processes. This process must have no other children or threads.
 pub fn supervise(config: RunConfig) -> Result<Outcome, Error> {
     let RunConfig { options, host, plan, folders, network } = config;
     children::adopt_orphans().context("adopt orphaned processes")?;
@@ -81,7 +81,7 @@ pub fn supervise(config: RunConfig) -> Result<Outcome, Error> {
         namespace::enter_network().context("create a network namespace")?;
     }
     let library = Library::create().context("store the preloaded library")?;
-    // Some programs draw the names of their files from the clock. Seeds that run in parallel must get different names.
+    // Some programs derive file names from the clock, so offset it: parallel seeds must get different names.
     let offset =
         if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
     let (page_file, page) = create_page(START + offset).context("create the virtual clock")?;
@@ -161,7 +161,7 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
         .env("SHOAL_DIR", folders.domains())
         .env("TMPDIR", &folders.temporary)
         .env("ROS_LOG_DIR", folders.ros_logs());
-    // A program with its own default options would hide those of the library.
+    // The library sets this as a default too, but a program with its own default options would hide that.
     let mut sanitizer = OsString::from("verify_asan_link_order=0:");
     sanitizer.push(std::env::var_os("ASAN_OPTIONS").unwrap_or_default());
     command.env("ASAN_OPTIONS", sanitizer);
@@ -194,7 +194,7 @@ fn conclude(main_loop: MainLoop, config: RunConfig) -> Result<Outcome, Error> {
         (Reason::Deadlock | Reason::Timeout(_) | Reason::CpuTimeout(_), _) => HUNG,
         (Reason::Mistake, _) => FAILED,
         (_, 0) if !mistakes.is_empty() => FAILED,
-        // For a search, it is no failure to die of the SIGINT that `--duration` sends.
+        // In a search, dying of the SIGINT that `--duration` sends is not a failure.
         (Reason::Duration, status) if is_search && status == 128 + libc::SIGINT as u8 && mistakes.is_empty() => 0,
         (_, status) => status,
     };

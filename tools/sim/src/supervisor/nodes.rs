@@ -1,4 +1,5 @@
-//! The nodes and endpoints of a process, and what its threads are doing.
+//! Tracks the ROS nodes and endpoints of a process, and the callback and service call that each thread is in. Also
+//! reads their names from the process's memory.
 
 use crate::linux::procfs::ProcessMemory;
 use crate::point::{Event, Point};
@@ -37,7 +38,7 @@ pub struct Endpoint {
     pub call: Option<OpenCall>,
 }
 
-/// An operation that has been reached, and happens after a hold.
+/// An operation that a thread has reached, and performs once its injected switch or delay (its hold) is over.
 pub struct Pending {
     /// The arguments of the request, which the thread sends again after the hold.
     pub arguments: [u64; 4],
@@ -48,7 +49,7 @@ pub struct Pending {
 #[derive(Default)]
 pub struct ThreadActivity {
     pub pending: Option<Pending>,
-    /// The message, request or timer that it has taken last, unless it has waited for more since.
+    /// The message, request or timer that it took last. `None` once it has waited for messages again.
     pub callback: Option<Event>,
     /// Its last request, until the response has been taken, or the thread has turned to something else.
     pub call: Option<OpenCall>,
@@ -69,7 +70,7 @@ pub struct OpenCall {
 }
 
 impl ThreadActivity {
-    /// Called before a wait. `is_listening` means a wait for other processes, as the plugin's for messages.
+    /// Called before a futex wait. `is_listening`: other processes can end it, as when the plugin waits for messages.
     pub fn on_wait(&mut self, is_listening: bool, timeout: Option<u64>) {
         // Python waits for its interpreter's lock for 5 ms at a time.
         const MAX_LOCK_TIMEOUT: u64 = SECOND / 100;

@@ -1,4 +1,5 @@
-//! Serves the reports of operations and preemption points: names the event, decides on a hold, and records it.
+//! Serves the requests with which a thread reports an operation, such as a publish, or a preemption point. Each becomes
+//! a named event, which is recorded, and before which the thread may be held (switched out or delayed).
 
 use super::config::RunConfig;
 use super::deadlocks::Deadlocks;
@@ -42,7 +43,7 @@ impl<'a> Operations<'a> {
         }
     }
 
-    /// The answer for a thread that is held before an event, or for one that only hits a preemption point.
+    /// The answer that tells a thread whether to show its stack, and whether to be held before an event.
     fn directive(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> i64 {
         let stack_directive = self.stacks.as_mut().map_or(0, |stacks| stacks.directive(world, id, held_before));
         (stack_directive | held_before.map_or(0, holds::directive_for)) as i64
@@ -56,6 +57,7 @@ impl<'a> Operations<'a> {
 
     /// [`request::OPERATION`](crate::protocol::request::OPERATION). After a hold, the request comes again.
     pub fn serve(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Served {
+        // A new thread that only serves logging or tracing.
         if arguments[..2] == [Operation::Run as u64, 1] {
             world.scheduler.set_background(id);
             return value(0);
@@ -125,7 +127,7 @@ pub fn record_endpoint(world: &mut World, id: ThreadId, [address, node, kind]: [
     Some(())
 }
 
-/// Reads the arguments of an operation. The event has no number, time and delay yet.
+/// Builds the event of an operation, without its number, time and delay. [`Operation`] documents `a`, `b` and `c`.
 fn identify(world: &mut World, id: ThreadId, [operation, a, b, c]: [u64; 4]) -> Option<Event> {
     const DURABILITY: u64 = 20;
     const TRANSIENT_LOCAL: u32 = 1;

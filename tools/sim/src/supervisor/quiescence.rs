@@ -190,8 +190,8 @@ pub fn await_thread(world: &mut World, id: ThreadId) {
     }
 }
 
-/// Whether a busy thread has used up `--spin-limit`, which this reports. The last argument has the real time and the
-/// CPU time at which the thread was first seen busy.
+/// Whether a busy thread has exceeded `--spin-limit`, which is then reported. `since` and `cpu_time` are the real time
+/// and its CPU time when it was first seen busy.
 fn is_spinning(world: &mut World, id: ThreadId, (since, cpu_time): (Instant, Duration)) -> bool {
     if interrupts::count() > 0 && since.elapsed() > SPIN_LIMIT_AFTER_INTERRUPT {
         return true;

@@ -18,7 +18,7 @@ use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 
-/// A thread that opens sockets in a loop must not fill the terminal.
+/// At most this many causes of an unrepeatable run are reported, so that a loop cannot fill the terminal.
 const MAX_CAUSES: usize = 20;
 
 #[derive(Default)]
@@ -32,6 +32,7 @@ pub struct RunLog {
     pub operations: Option<LogFile>,
     /// Where messages go instead of the terminal. The command may have left its last line there unfinished.
     pub log: Option<File>,
+    /// What the supervisor could not control. Any entry makes the run unrepeatable.
     pub uncontrolled: Vec<String>,
     /// What may explain a failure.
     pub hints: BTreeSet<String>,
@@ -56,7 +57,7 @@ impl RunLog {
     pub fn record_event(&mut self, members: &Members, id: ThreadId, event: &Event) {
         let Point { who, operation, what, .. } = &event.point;
         (event.time, id, operation, event.sent_at).hash(&mut self.hash);
-        // A program may put its PID into a name, and may have another name elsewhere.
+        // Hash only the names of nodes, as a program's name may differ between machines. Long numbers may be PIDs.
         if event.point.is_node() {
             hash_without_long_numbers(who, &mut self.hash);
             hash_without_long_numbers(what, &mut self.hash);
@@ -173,7 +174,8 @@ pub struct Crashes {
 impl Crashes {
     /// Records that a signal has ended a process.
     pub fn add_signal(&mut self, pid: Pid, signal: i32) {
-        if let Some(signal) = Signal::try_from(signal).ok().filter(|_| FAULTS.contains(&signal)) {
+        let Ok(signal) = Signal::try_from(signal) else { return };
+        if FAULTS.contains(&(signal as i32)) {
             let name = self.names.get(&pid).map_or("a process", String::as_str);
             self.faults.push(format!("crash: {name} has died of {signal}"));
         }
@@ -186,7 +188,7 @@ impl Crashes {
         }
     }
 
-    /// A line for each different crash. If the command has failed, a node's error status may be that of a failed test.
+    /// A line for each distinct crash. Error exits are omitted if the command has failed: they may be its failed tests.
     pub fn reports(mut self, has_command_failed: bool) -> Vec<String> {
         if !has_command_failed {
             self.faults.append(&mut self.errors);

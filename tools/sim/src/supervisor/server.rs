@@ -1,4 +1,7 @@
-//! Serves the calls of the thread whose turn it is.
+//! Serves the calls of the thread whose turn it is: system calls, and requests of the preloaded library.
+//!
+//! An ordinary call takes virtual time, enters the schedule's hash, and refills the thread's *fuel*: the number of
+//! scheduling points that it may pass before it calls again. *Instant* and *unrecorded* calls do none of that.
 
 use super::config::RunConfig;
 use super::external_io::ExternalIo;
@@ -82,7 +85,7 @@ impl<'a> Server<'a> {
             }
             let readings = fuel.saturating_sub(world.page.fuel.load(Relaxed));
             world.scheduler.load(id).count_readings(readings, world.page.has_polled.swap(false, Relaxed));
-            // The kernel makes these calls, so a loop of them can yield only before a call.
+            // The kernel may execute these calls, and then the turn cannot end after them. So yield before the call.
             let number = world.members.thread(id).notification.call.number;
             if matches!(number, libc::SYS_kill | libc::SYS_tgkill)
                 && world.scheduler.interrupt_busy_loop(id, world.now())
@@ -120,8 +123,9 @@ impl<'a> Server<'a> {
             Some(request) => self.serve_request(world, id, request, &call),
             None => self.serve_call(world, id, &call),
         };
-        let held = match served.unwrap_or_else(|error| Step::Resume(Answer::Error(error))) {
-            // The answer to a call that the kernel makes cannot wait: the supervisor has prepared for its effects.
+        let answer = match served.unwrap_or_else(|error| Step::Resume(Answer::Error(error))) {
+            // A call that the kernel executes must proceed at once, because the supervisor has prepared for its
+            // effects.
             Step::Resume(Answer::Proceed) => return Some(Answer::Proceed),
             Step::Resume(answer) if self.instant_calls > 0 => return Some(answer),
             Step::Resume(answer) if call.request() == Some(request::OPERATION) => return Some(answer),
@@ -129,7 +133,7 @@ impl<'a> Server<'a> {
             Step::Resume(answer) | Step::Park(answer) => answer,
             Step::NoAnswer => return None,
         };
-        world.members.thread(id).state = ThreadState::Parked(held);
+        world.members.thread(id).state = ThreadState::Parked(answer);
         None
     }
 

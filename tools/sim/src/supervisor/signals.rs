@@ -31,8 +31,8 @@ impl Signal {
 #[derive(Default)]
 pub struct Signals {
     queue: Vec<Signal>,
-    /// The processes that have got SIGINT from the end of the run. Without a terminal,
-    /// `ros2 launch` passes its own SIGINT on to the nodes, and a second one would cut their shutdown short.
+    /// The processes to which the shutdown has sent SIGINT. Without a terminal, `ros2 launch` forwards its own SIGINT
+    /// to the nodes. That one is dropped, because a second SIGINT would cut their shutdown short.
     pub interrupted: HashSet<Pid>,
 }
 
@@ -45,7 +45,7 @@ impl Signals {
         }
     }
 
-    /// Sends the oldest signal that interrupts no call that must not fail with `EINTR`. Returns whether there was one.
+    /// Sends the oldest signal that would not interrupt a call that must not fail. Returns whether there was one.
     pub fn deliver(&mut self, world: &mut World) -> bool {
         if self.queue.is_empty() {
             return false;
@@ -81,7 +81,8 @@ impl Signals {
         }
         let sender = world.members.thread(id);
         let own = sender.pid;
-        // A process expects to handle its own signal before `kill` returns. The kernel prefers the main thread.
+        // A process that signals itself expects the handler to run before `kill` returns. Linux prefers the main
+        // thread.
         let is_handled_here = sender.tid == own && !Status::of(own).has_signal("SigBlk", number);
         let is_target = |pid: &Pid| match target {
             -1 => *pid != own,
@@ -100,7 +101,7 @@ impl Signals {
             return PROCEED;
         }
         if targets.is_empty() {
-            return outside(world, id, target);
+            return signal_outside_run(world, id, target);
         }
         for pid in targets {
             if number == libc::SIGINT && pid != own && self.interrupted.contains(&pid) {
@@ -108,7 +109,7 @@ impl Signals {
             }
             self.queue(Signal { sender: Some(own), ..Signal::new(pid, number) });
         }
-        let_signal_arrive(world)
+        end_turn_soon(world)
     }
 
     /// `tgkill`.
@@ -118,15 +119,15 @@ impl Signals {
             return PROCEED;
         }
         if !world.members.processes.contains_key(&pid) {
-            return outside(world, id, pid.as_raw());
+            return signal_outside_run(world, id, pid.as_raw());
         }
         self.queue(Signal { tid: Some(tid), sender: Some(world.members.thread(id).pid), ..Signal::new(pid, number) });
-        let_signal_arrive(world)
+        end_turn_soon(world)
     }
 }
 
 /// Ends the sender's turn at its next scheduling point, so that it cannot get far ahead of its signal.
-fn let_signal_arrive(world: &mut World) -> Served {
+fn end_turn_soon(world: &mut World) -> Served {
     world.is_turn_ending = true;
     value(0)
 }
@@ -138,7 +139,7 @@ pub fn prepare_for_handlers(world: &mut World) {
 }
 
 /// Answers a signal to something that is not a running process of the run.
-fn outside(world: &mut World, id: ThreadId, target: i32) -> Served {
+fn signal_outside_run(world: &mut World, id: ThreadId, target: i32) -> Served {
     if target > 0 && procfs::activity(Pid::from_raw(target), true) != Activity::Dead {
         world.report_uncontrolled(id, "has tried to signal a process outside the run, which was refused");
         return Err(Errno::EPERM);

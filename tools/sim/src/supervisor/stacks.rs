@@ -61,8 +61,9 @@ pub struct Stacks {
     pub file: LogFile,
     /// The threads that are held now.
     held: Vec<ThreadId>,
+    /// How many stacks of other threads were requested during the latest hold.
     hits: u32,
-    /// Why the next thread shows its stack.
+    /// The occasion of the next stack that a thread sends.
     occasion: Occasion,
     /// The contents of `/proc/PID/maps`, as they were first needed since the latest hold.
     maps: HashMap<Pid, String>,
@@ -73,7 +74,7 @@ impl Stacks {
         Self { file, held: Vec::new(), hits: 0, occasion: Occasion::Meanwhile, maps: HashMap::new() }
     }
 
-    /// Lets a thread report each preemption point while another one is held. Call this before the thread runs.
+    /// While another thread is held, makes this one report every preemption point. Call this before it runs.
     pub fn prepare(&mut self, world: &World, id: ThreadId) {
         let thread = &world.members.threads[&id];
         if thread.notification.call.request() == Some(request::HOLD) {
@@ -99,7 +100,8 @@ impl Stacks {
         directive::SHOW_STACK
     }
 
-    /// Records where each thread waits. The threads run outside of the schedule for that, so the run cannot go on.
+    /// Records where each thread waits. The threads run outside of the schedule for that, so the run must end
+    /// afterwards.
     pub fn record_hang(&mut self, world: &World) {
         self.maps.clear();
         let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));

@@ -61,8 +61,8 @@ fn list_inherited_files(page: &Page) -> io::Result<()> {
 }
 
 impl Stream {
-    /// Copies in a thread, until all processes have closed the pipe. If the reader of the screen goes away, the pipe is
-    /// closed, as the command would see it without the supervisor.
+    /// Copies the stream in a new thread, until all processes have closed the pipe. If the screen's reader goes away,
+    /// the pipe is closed, so the command sees the same as without the supervisor.
     pub fn forward(mut self) -> JoinHandle<()> {
         std::thread::spawn(move || drop(self.copy()))
     }

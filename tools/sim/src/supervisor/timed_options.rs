@@ -32,7 +32,7 @@ impl<'a> TimedOptions<'a> {
         Self { kills, debug: options.debug.as_ref(), host, domains }
     }
 
-    /// The time of the next kill. A pause is not listed, because a jump of the clock to it could change the run.
+    /// The time of the next `--kill`. `--debug` is ignored, because a jump of the clock to it could change the run.
     pub fn next_kill(&self) -> u64 {
         self.kills.last().map_or(NEVER, |target| START + target.time)
     }
@@ -92,7 +92,7 @@ fn await_debugger(world: &mut World, target: &Target, pid: Pid) {
     while Status::of(pid).pid("TracerPid").is_none() && interrupts::count() == 0 && !world.is_aborted() {
         world.receive(Duration::from_millis(20));
     }
-    // The debugger stops the threads one by one. None of them may get a turn before it has its breakpoints.
+    // The debugger stops the threads one by one. Wait until it resumes them, when its breakpoints are set.
     let is_stopped = || procfs::activity(pid, true) == Activity::Traced;
     let has_debugger = || Status::of(pid).pid("TracerPid").is_some();
     interrupts::sleep(Duration::from_millis(100));

@@ -45,7 +45,7 @@ impl Timeline {
     }
 
     fn write(&mut self, Position { process, thread, time }: Position, mut entry: Value) {
-        // Perfetto reserves 0 for the kernel, and takes a thread with the number of its process for the main one.
+        // Perfetto reserves 0 for the kernel, and treats a thread whose ID equals the PID as the main thread.
         entry["pid"] = json!(process + 1);
         entry["tid"] = json!(thread + 1);
         entry["ts"] = json!(microseconds(time.saturating_sub(START)));

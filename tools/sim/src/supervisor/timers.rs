@@ -17,7 +17,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 #[derive(Clone, Copy, PartialEq)]
 enum TimerId {
-    LineKind(Pid),
+    /// The timer that `alarm` and `setitimer` share.
+    Interval(Pid),
     Posix(Pid, u32),
     /// A timerfd is a pipe with this inode.
     Descriptor(u64),
@@ -96,8 +97,8 @@ impl Timers {
                 world.report_unmodelled(id, "uses a timer on CPU time");
                 PROCEED
             }
-            libc::SYS_setitimer => self.classify(pid).get_and_set(world, id, TIMEVAL, [0, b, c]),
-            libc::SYS_getitimer => self.classify(pid).get_and_set(world, id, TIMEVAL, [0, 0, b]),
+            libc::SYS_setitimer => self.interval_timer(pid).get_and_set(world, id, TIMEVAL, [0, b, c]),
+            libc::SYS_getitimer => self.interval_timer(pid).get_and_set(world, id, TIMEVAL, [0, 0, b]),
             libc::SYS_timer_create => self.create_posix(world, id, a as i32, b, c),
             libc::SYS_timer_settime => {
                 self.find(posix).and_then(|timer| timer.get_and_set(world, id, TIMESPEC, [b, c, d]))
@@ -130,8 +131,8 @@ impl Timers {
         self.timers.push(Timer { name, clock, setting: DISARMED, on_expiry });
     }
 
-    fn classify(&mut self, pid: Pid) -> &mut Timer {
-        let name = TimerId::LineKind(pid);
+    fn interval_timer(&mut self, pid: Pid) -> &mut Timer {
+        let name = TimerId::Interval(pid);
         if self.find(name).is_err() {
             self.add(name, libc::CLOCK_MONOTONIC, OnExpiry::Signal(Signal::new(pid, libc::SIGALRM)));
         }
@@ -140,7 +141,7 @@ impl Timers {
 
     #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code))]
     fn alarm(&mut self, pid: Pid, seconds: u64, now: u64) -> Served {
-        let timer = self.classify(pid);
+        let timer = self.interval_timer(pid);
         let left = timer.time_left(now).div_ceil(SECOND);
         timer.setting = if seconds == 0 { DISARMED } else { TimerSetting { at: now + seconds * SECOND, period: 0 } };
         value(left as i64)
@@ -167,7 +168,7 @@ impl Timers {
     }
 
     fn create_descriptor(&mut self, world: &mut World, id: ThreadId, clock: i32, flags: i32) -> Served {
-        self.timers.retain(|timer| !matches!(&timer.on_expiry, OnExpiry::Count(pipe) if is_abandoned(pipe)));
+        self.timers.retain(|timer| !matches!(&timer.on_expiry, OnExpiry::Count(pipe) if has_no_reader(pipe)));
         let (reader, writer) = nix::unistd::pipe2(OFlag::from_bits_truncate(flags) & OFlag::O_NONBLOCK)?;
         let inode = nix::sys::stat::fstat(&writer)?.st_ino;
         let notification = world.members.thread(id).notification;
@@ -185,14 +186,14 @@ impl Timer {
         }
     }
 
-    /// Stores the setting at the address `old`, and reads a new one from `new`. Either address may be null.
+    /// Reads a new setting from the address `new`, and stores the previous one at `old`. Either address may be null.
     fn get_and_set(&mut self, world: &World, id: ThreadId, unit: i64, [flags, new, old]: [u64; 3]) -> Served {
-        const SECOND_TIME: u64 = 16;
+        const VALUE_OFFSET: u64 = 16;
         let memory = world.members.memory(id);
         let before = [self.setting.period, self.time_left(world.now())];
         if new != 0 {
             let period = read_time(memory, new, unit)?;
-            let at = match read_time(memory, new + SECOND_TIME, unit)? {
+            let at = match read_time(memory, new + VALUE_OFFSET, unit)? {
                 0 => NEVER,
                 time if flags as i32 & libc::TIMER_ABSTIME != 0 => from_clock(self.clock, time),
                 time => world.now().saturating_add(time),
@@ -203,7 +204,7 @@ impl Timer {
             }
         }
         if old != 0 {
-            for (address, time) in [old, old + SECOND_TIME].into_iter().zip(before.map(Timespec::new)) {
+            for (address, time) in [old, old + VALUE_OFFSET].into_iter().zip(before.map(Timespec::new)) {
                 let time = Timespec { nanoseconds: time.nanoseconds / unit, ..time };
                 memory.write_timespec(address, time).ok_or(Errno::EFAULT)?;
             }
@@ -226,7 +227,7 @@ fn take_count(pipe: &File) -> u64 {
     reader.and_then(|mut reader| reader.read_exact(&mut count)).map_or(0, |()| u64::from_ne_bytes(count))
 }
 
-fn is_abandoned(pipe: &File) -> bool {
+fn has_no_reader(pipe: &File) -> bool {
     use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
     poll(&mut [PollFd::new(pipe.as_fd(), PollFlags::empty())], PollTimeout::ZERO) == Ok(1)
 }

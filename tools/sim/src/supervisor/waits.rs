@@ -1,6 +1,7 @@
-//! What each thread waits for.
+//! Classifies what each thread waits for, to detect and describe deadlocks.
 //!
-//! Here a thread counts as blocked only if it waits without a timeout for a futex that only its own process can wake.
+//! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake. It is
+//! *listening* if it waits for a futex in shared memory. Background threads (logging, tracing) are ignored.
 
 use super::world::World;
 use crate::protocol::Operation;
@@ -20,8 +21,8 @@ fn is_listening(world: &World, id: ThreadId) -> bool {
     matches!(world.scheduler.cause(id), Some(Awaited::Futex { keys, .. }) if keys.iter().any(is_shared))
 }
 
-/// Whether a process does nothing that ends by itself. A wait for messages with a timeout may be nested in a callback,
-/// so such a wait counts as idle only if another thread is stuck after a service call.
+/// Whether no thread of a process will make progress by itself. A thread that listens with a timeout may be spinning
+/// inside a callback, so it counts as idle only if another thread is blocked after a service call.
 pub fn is_quiescent(world: &World, pid: Pid) -> bool {
     let is_calling = |id| world.members.threads[&id].activity.call.is_some();
     let has_stuck_caller = world.members.threads_of(pid).any(|id| is_blocked(world, id) && is_calling(id));
@@ -41,7 +42,7 @@ pub fn is_fully_blocked(world: &World, pid: Pid) -> bool {
     world.members.threads_of(pid).all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id))
 }
 
-/// `pthread_join` waits on the ID of the thread, with a shared futex in private memory.
+/// The thread that this one joins. `pthread_join` waits on that thread's ID, with a shared futex in private memory.
 pub fn joined_thread(world: &World, id: ThreadId) -> Option<ThreadId> {
     let thread = &world.members.threads[&id];
     let word = thread.futexes.first().filter(|word| is_blocked(world, id) && !word.is_private)?;

@@ -1,4 +1,5 @@
-//! The state of a run, and the calls that come in.
+//! The state that all parts of the supervisor share, and the intake of calls: each call from the seccomp listener is
+//! assigned to a known thread, or adds a new thread or process to the run.
 
 use super::members::{Control, Inherited, Members, Process, ThreadState};
 use super::nodes::ProcessInfo;
@@ -58,7 +59,7 @@ pub struct World {
     pub new_child: NewChild,
     /// Whether the running thread has to yield at its next scheduling point.
     pub is_turn_ending: bool,
-    /// Threads that have made a call outside of their turn, and that the scheduler does not know to be ready.
+    /// Threads that have made a call outside of their turn, and that are not yet marked ready in the scheduler.
     pub arrivals: Vec<ThreadId>,
     /// Parked threads whose call has been restarted, by a debugger or by a handler with `SA_RESTART`.
     pub restarted: Vec<ThreadId>,
@@ -114,7 +115,7 @@ impl World {
         self.report_uncontrolled(id, format_args!("{what}, which shoal sim does not model"));
     }
 
-    /// Records something that has another effect than outside a run. This is printed only after a failure.
+    /// Records that something behaves differently in a run than in real life. This is printed only after a failure.
     pub fn hint(&mut self, id: ThreadId, what: &str) {
         self.run_log.hints.insert(format!("{} {what}", self.members.program(id)));
     }
@@ -222,6 +223,7 @@ impl World {
         let parent = status.pid("PPid");
         let control_of = |pid: Pid| self.members.processes.get(&pid).map(|process| process.control);
         let [own_control, parent_control] = [control_of(pid), parent.and_then(control_of)];
+        // The child of an unsupervised process is not the `new_child` that the supervisor is waiting for.
         let is_expected = parent_control != Some(Control::None) || own_control == Some(Control::Full);
         if own_control == Some(Control::None)
             || (is_expected && own_control.is_none() && self.is_spawning(notification))

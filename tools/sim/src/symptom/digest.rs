@@ -79,14 +79,18 @@ fn without_colors(bytes: &[u8]) -> String {
     pieces.fold(first, |text, piece| text + piece.split_once(char::is_alphabetic).map_or("", |(_, rest)| rest))
 }
 
-/// A line without the number that `ctest -V` puts before it, without the process that `launch` puts there, and without
-/// the message that pytest cuts off anywhere.
+/// Strips the number that `ctest -V` and the process name that `launch` put before a line. Also strips the message
+/// after pytest's `FAILED test`, which pytest truncates at arbitrary points.
 fn without_prefixes(line: &str) -> &str {
     let numbered = line.split_once(": ").filter(|(number, _)| is_number(number));
     let line = numbered.map_or(line, |(_, rest)| rest);
     let is_process = |name: &str| name.starts_with('[') && name.rsplit_once('-').is_some_and(|(_, it)| is_number(it));
     let line = line.split_once("] ").filter(|(name, _)| is_process(name)).map_or(line, |(_, rest)| rest);
-    line.split_once(" - ").filter(|_| line.starts_with("FAILED ")).map_or(line, |(test, _)| test)
+    if line.starts_with("FAILED ") {
+        line.split_once(" - ").map_or(line, |(test, _)| test)
+    } else {
+        line
+    }
 }
 
 pub(super) fn is_number(text: &str) -> bool {
@@ -160,7 +164,7 @@ impl Digest {
         let mut digest = Self { status, ..Self::default() };
         let mut known = BTreeSet::new();
         let mut frame = None;
-        // After a crash or a hang, only this shows which test of googletest it was.
+        // The googletest that is running. After a crash or a hang, nothing else shows which test it was.
         let mut running: Option<String> = None;
         for mut line in lines.map(|line| without_prefixes(&line).to_owned()).filter(|line| !line.trim().is_empty()) {
             if let Some(location) = python_frame(&line) {
@@ -181,7 +185,7 @@ impl Digest {
             let has_room =
                 |kind: &LineKind| known.len() < MAX_SUSPECTS * if *kind == LineKind::ErrorWord { 1 } else { 2 };
             if let Some(kind) = classify(line.trim_end()).filter(has_room) {
-                // The reports on two tests may have the same line.
+                // Drop duplicates only under the same heading, because the reports of two tests may share a line.
                 let heading =
                     digest.suspects.iter().rposition(|(_, earlier)| is_heading(earlier) && !is_heading(&line));
                 if known.insert((heading, pattern_of(&line))) {

@@ -39,26 +39,27 @@ impl Baseline {
         Self { usual: undisturbed.patterns().collect(), symptom: Symptom::of(undisturbed, &BTreeSet::new()) }
     }
 
-    /// Adds the lines of a run that has passed. The failure of the undisturbed run stays what it is.
+    /// Adds the lines of a passing run to the usual ones. This does not change the symptom of the undisturbed run.
     pub fn add_usual(&mut self, passing: &Digest) {
         self.usual.extend(passing.patterns());
     }
 
-    pub fn lacks_a_failed_test(&self, output: &Digest) -> bool {
+    /// Whether `output` names a failed test that does not fail in the baseline.
+    pub fn has_new_failed_test(&self, output: &Digest) -> bool {
         let is_failed_test = |kind: &LineKind| matches!(kind, LineKind::Program | LineKind::FailedTest);
         output.suspects.iter().any(|(kind, line)| is_failed_test(kind) && !self.usual.contains(&pattern_of(line)))
     }
 
     /// Whether a run has ended like the undisturbed one.
     pub fn is_like(&self, output: &Digest) -> bool {
-        Symptom::of(output, &BTreeSet::new()) == self.symptom && !self.lacks_a_failed_test(output)
+        Symptom::of(output, &BTreeSet::new()) == self.symptom && !self.has_new_failed_test(output)
     }
 
     /// A suite may have tests that fail without a seed, too. They count only if no other test has failed.
     pub fn symptom_of(&self, output: &Digest) -> Symptom {
         let whole = Symptom::of(output, &BTreeSet::new());
         let have_failed_tests = whole.names_a_test && self.symptom.names_a_test;
-        if (have_failed_tests || whole == self.symptom) && !self.lacks_a_failed_test(output) {
+        if (have_failed_tests || whole == self.symptom) && !self.has_new_failed_test(output) {
             return whole;
         }
         Symptom::of(output, &self.usual)
@@ -79,7 +80,7 @@ impl Symptom {
     fn of(output: &Digest, usual: &BTreeSet<String>) -> Self {
         let status = output.status;
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
-        // After a deadlock the command gets SIGINT. What it then prints counts only for a test that had failed before.
+        // After a deadlock the command gets SIGINT. Ignore what it prints then, unless a test had already failed.
         let deadlock = output.suspects.iter().position(|(_, line)| line.starts_with("shoal sim: deadlock at"));
         let has_failed =
             |(kind, line): &(_, String)| *kind == LineKind::FailedTest && line.contains("FAIL") && is_new(&line);
