@@ -56,10 +56,11 @@ impl FileReader {
         while self.has_length(at + HEAD_BYTES as u64)? {
             let journal = self.header.journal;
             let head = self.bytes(at, HEAD_BYTES)?.and_then(|bytes| RecordHead::parse(bytes, journal, at));
-            let end_of = |head: &RecordHead| at + HEAD_BYTES as u64 + u64::from(head.size);
-            if let Some(head) = head.filter(|head| self.has_length(end_of(head)).unwrap_or(false)) {
-                self.next = head.next(at);
-                return Ok(Some(Record { head, at }));
+            if let Some(head) = head {
+                if self.has_length(at + HEAD_BYTES as u64 + u64::from(head.size))? {
+                    self.next = head.next(at);
+                    return Ok(Some(Record { head, at }));
+                }
             }
             at += ALIGNMENT;
         }

@@ -12,6 +12,7 @@ use crate::topic::installed::Definitions;
 use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::Selection;
 use crate::topic::{profile, types, Topic};
+use nix::time::ClockId;
 use shoal_client::{FirstMessages, FoundPublisher, TapOptions};
 use shoal_rmw::tools::Start;
 use shoal_rmw::{graph, Kind, Node, Qos, Reliability};
@@ -22,8 +23,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// While a large system starts, the graph changes constantly. After a scan of the graph, the recorder waits this many
-/// times the duration of the scan before it scans again.
+/// times the CPU time of the scan before it scans again. A recorder that was suspended in a scan must not pause longer.
 const SCAN_PAUSE_FACTOR: u32 = 10;
+
+fn thread_cpu_time() -> Duration {
+    ClockId::CLOCK_THREAD_CPUTIME_ID.now().map(Duration::from).unwrap_or_default()
+}
 
 /// A topic that is recorded, and its publishers.
 pub(super) struct Found {
@@ -109,7 +114,7 @@ impl Discovery {
 
     /// Scans the graph, and calls `join` for each recorded topic that has publishers or a journal.
     pub(super) fn scan(&mut self, node: &Node, mut join: impl FnMut(Found)) -> Result<()> {
-        let begun = Instant::now();
+        let begun = thread_cpu_time();
         self.is_due = false;
         let offered = self.offered(node)?;
         let needs_graph = self.ignores_leaves || self.span.is_some();
@@ -127,7 +132,7 @@ impl Discovery {
             self.offers.update(&key.name, &key.type_name, publishers);
         }
         self.has_scanned = true;
-        self.next_scan = Instant::now() + begun.elapsed() * SCAN_PAUSE_FACTOR;
+        self.next_scan = Instant::now() + thread_cpu_time().saturating_sub(begun) * SCAN_PAUSE_FACTOR;
         for topic in found {
             join(topic);
         }

@@ -15,7 +15,8 @@ pub fn bytes(n: u64) -> String {
 
 /// A count with its noun: `1 node`, `2 nodes`.
 pub fn count(n: usize, one: &str) -> String {
-    format!("{n} {one}{}", if n == 1 { "" } else { "s" })
+    let plural = if one.ends_with('s') { "es" } else { "s" };
+    format!("{n} {one}{}", if n == 1 { "" } else { plural })
 }
 
 /// A time span with its largest units: `0.4 s`, `12 s`, `3 min`, `2 h 5 min`, `4 days`.
