@@ -63,9 +63,9 @@ pub struct ArrayBuffer {
 pub enum BufferUse {
     /// The message has no long array, or has room for it already.
     #[default]
-    Useless,
+    NotNeeded,
     /// The message would have accepted a copy, but there was none.
-    Empty,
+    NoCopy,
     /// The copy was moved into the message.
     Moved,
 }
@@ -163,7 +163,7 @@ impl ArrayFiller for Exchange<'_> {
         }
         let start = from.addr() - self.body.addr();
         if buffer.array != (start..start + bytes) || buffer.copied == 0 {
-            buffer.last_use = BufferUse::Empty;
+            buffer.last_use = BufferUse::NoCopy;
             return false;
         }
         // SAFETY: the caller promises that the elements are readable.
@@ -197,7 +197,7 @@ impl Plan {
         buffer: &mut ArrayBuffer,
         heap: &'static Heap,
     ) -> Result<(), DecodeError> {
-        buffer.last_use = BufferUse::Useless;
+        buffer.last_use = BufferUse::NotNeeded;
         let (body, len) = (incoming.body.as_ptr(), incoming.body.len());
         if !matches!(incoming.encapsulation, [0, 1, ..]) {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.

@@ -3,12 +3,12 @@
 //! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
 //! waits for reliable KEEP_ALL readers at that share. Its history and the samples that [QoS guarantees](Rank::Promised)
 //! may exceed the share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). Blocks below
-//! [`LARGE`] bytes are *small*: other processes cannot evict them. Up to [`KEEP`] bytes are not worth trimming.
+//! [`LARGE`] bytes are *small*: other processes cannot evict them. Up to [`MAX_IDLE_BYTES`] bytes are not worth trimming.
 //!
 //! The data writer queries the free space (`statfs`) only when it needs more memory than before, or memory is short.
 
 use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
-use shoal_shm::arena::{AllocError, Cache, KEEP};
+use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::ring::{Reservation, Writer, HEADER};
 use shoal_shm::segment::Space;
@@ -50,7 +50,7 @@ impl Budget {
     /// Whether a data writer with this cache has to [trim](RingMemory::trim) after a send.
     #[inline]
     pub(crate) fn is_exceeded_by(&self, cache: &Cache) -> bool {
-        cache.bytes() > self.share().min(KEEP)
+        cache.bytes() > self.share().min(MAX_IDLE_BYTES)
     }
 
     /// How many bytes the data writer may use before it waits for its readers. This is at least the share.
@@ -167,13 +167,13 @@ impl RingMemory<'_> {
     pub(crate) fn trim(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
         self.samples().warn_of_evicted_history();
-        if self.samples().history_can_expire() && self.cache.in_use() > KEEP {
+        if self.samples().history_can_expire() && self.cache.in_use() > MAX_IDLE_BYTES {
             // Let others free the expired history: no share limits it, and its publisher may be idle by then.
             self.cache.offer_smaller_blocks();
         }
         // Drop the samples that exceed the share.
         self.fit_into_share(|_| 0);
-        if self.writer.region_bytes() > self.budget.share().max(KEEP) {
+        if self.writer.region_bytes() > self.budget.share().max(MAX_IDLE_BYTES) {
             self.shrink_ring(ring);
         }
         let is_surplus = self.cache.in_use() > self.budget.share()
@@ -190,7 +190,7 @@ impl RingMemory<'_> {
         let for_the_next = if has_room { size + size / 8 } else { 0 };
         let mut spare = share.saturating_sub(in_use).max(for_the_next);
         if deepest < std::mem::replace(&mut self.budget.deepest, deepest) {
-            spare = spare.min(KEEP + 2 * for_the_next);
+            spare = spare.min(MAX_IDLE_BYTES + 2 * for_the_next);
         }
         self.cache.shrink(spare);
         self.cache.tidy(mono_ns());
@@ -204,7 +204,7 @@ impl RingMemory<'_> {
         self.samples().warn_of_evicted_history();
         let is_pinned = self.facts.has_history() && has_small_samples(self.writer);
         let registry = self.context.registry();
-        if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(shares::is_tight) {
+        if is_pinned && self.cache.in_use() > MAX_IDLE_BYTES && registry.dir().space().is_some_and(shares::is_tight) {
             self.readers.refresh_if_changed(registry, self.info);
             self.facts.history = 0;
             *self.budget = Budget::default();
@@ -327,7 +327,7 @@ impl RingMemory<'_> {
 
     #[inline]
     fn has_new_shortage(&self) -> bool {
-        self.cache.bytes() > KEEP && self.budget.quota.is_outdated(self.context)
+        self.cache.bytes() > MAX_IDLE_BYTES && self.budget.quota.is_outdated(self.context)
     }
 
     /// Recomputes the share from the free space, before the data writer allocates `more` bytes.
@@ -348,7 +348,7 @@ impl RingMemory<'_> {
         }
         // Samples beyond the guaranteed ones are kept only for slow readers.
         let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.samples().guaranteed().max(1);
-        if needed > KEEP && (has_backlog || self.writer.in_limbo() > 0) {
+        if needed > MAX_IDLE_BYTES && (has_backlog || self.writer.in_limbo() > 0) {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use shoal_registry::{Gid, Rank, Registry, SlotId, SERVICE_DEPTH};
-use shoal_shm::arena::{AllocError, Cache, KEEP};
+use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::Writer;
@@ -134,8 +134,8 @@ impl Responses {
         }
         let waker = registry.waker();
         waker.wake_mask(cell.owner().0, doorbells_to_ring(registry, waker, slot, cell));
-        // Only a cache above `KEEP` bytes is worth the search for unused blocks.
-        if self.cache.bytes() > KEEP {
+        // Only a cache above `MAX_IDLE_BYTES` bytes is worth the search for unused blocks.
+        if self.cache.bytes() > MAX_IDLE_BYTES {
             self.cache.tidy(mono_ns());
         }
         Ok(())

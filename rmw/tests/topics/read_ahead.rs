@@ -29,7 +29,7 @@ impl Viewer {
         let subscription = subscription(&node(&context, "viewer"), "/t", depth(100));
         camera.publish(&Frame::new(0, MIB)).expect("publishing works");
         let mut viewer = Viewer { context, subscription, frame: Frame::empty() };
-        assert_eq!(viewer.take(), Some(BufferUse::Empty));
+        assert_eq!(viewer.take(), Some(BufferUse::NoCopy));
         viewer
     }
 
@@ -115,7 +115,7 @@ fn an_array_that_has_room_keeps_its_address_whoever_has_allocated_it() {
             let address = viewer.frame.bytes().as_ptr();
             for (number, len, is_invited) in [(2, MIB, true), (3, MIB / 2, false), (4, MIB, false)] {
                 assert_eq!(viewer.watch(&camera, &Frame::new(number, len), len), is_invited);
-                assert_eq!(viewer.take_into_same_message(), Some(BufferUse::Useless));
+                assert_eq!(viewer.take_into_same_message(), Some(BufferUse::NotNeeded));
                 assert_eq!(viewer.frame.bytes().as_ptr(), address);
             }
         }
@@ -151,7 +151,7 @@ fn an_idle_subscription_frees_a_copy_that_no_take_has_used() {
         let Some((camera, mut viewer)) = camera_and_viewer() else { return };
         assert!(viewer.watch(&camera, &Frame::new(1, MIB), MIB));
         let (_, freed) = HEAP_CALLS.get();
-        assert_eq!(viewer.take_into_same_message(), Some(BufferUse::Useless));
+        assert_eq!(viewer.take_into_same_message(), Some(BufferUse::NotNeeded));
         assert_eq!(HEAP_CALLS.get().1, freed);
         advance(Duration::from_secs(2));
         let guard = GuardCondition::new(&viewer.context);

@@ -4,7 +4,7 @@ use super::allocator::Arena;
 use super::block::Block;
 use super::entries::OwnEntry;
 use super::error::AllocError;
-use super::give_back::KEEP;
+use super::give_back::MAX_IDLE_BYTES;
 use super::spares::Spares;
 use crate::offer::{Entry, Full, Sample, LARGE};
 use crate::segment::sys::page_size;
@@ -178,10 +178,10 @@ impl Cache {
         self.arena.lock().free_offered_later(block, entry);
     }
 
-    /// Gives back the spares that were not needed for two seconds, unless all spares together have at most [`KEEP`]
+    /// Gives back the spares that were not needed for two seconds, unless all spares together have at most [`MAX_IDLE_BYTES`]
     /// bytes. `now` is a monotonic time in nanoseconds.
     pub fn tidy(&mut self, now: u64) {
-        if self.spares.bytes() > KEEP && now >= self.period_end {
+        if self.spares.bytes() > MAX_IDLE_BYTES && now >= self.period_end {
             self.period_end = now.saturating_add(IDLE_PERIOD);
             let unused = self.spares.end_period();
             self.give_back(unused);

@@ -10,7 +10,7 @@ use crate::segment::sys::page_size;
 use std::time::Instant;
 
 /// Free memory of up to this many bytes is kept: releasing it is not worth a system call.
-pub const KEEP: u64 = 512 << 10;
+pub const MAX_IDLE_BYTES: u64 = 512 << 10;
 
 /// From this segment number on, the arena keeps empty segments and releases only their pages. Segment numbers are never
 /// reused, so a process that allocates and frees for years would otherwise run out of numbers.
@@ -97,11 +97,11 @@ impl Arena {
         }
     }
 
-    /// Gives free memory back to the file system, if there is more than [`KEEP`].
+    /// Gives free memory back to the file system, if there is more than [`MAX_IDLE_BYTES`].
     pub fn tidy(&mut self) {
         self.free_due();
-        if self.pool.idle() > KEEP && self.check_not_forked().is_ok() {
-            self.give_back(KEEP / 2);
+        if self.pool.idle() > MAX_IDLE_BYTES && self.check_not_forked().is_ok() {
+            self.give_back(MAX_IDLE_BYTES / 2);
         }
     }
 

@@ -37,4 +37,4 @@ pub use allocator::Arena;
 pub use block::{Block, MAX_SEGMENT};
 pub use cache::Cache;
 pub use error::AllocError;
-pub use give_back::KEEP;
+pub use give_back::MAX_IDLE_BYTES;

@@ -10,7 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use shoal_registry::{Registry, SlotId, Unread};
-use shoal_shm::arena::{Arena, Block, Cache, KEEP as NEGLIGIBLE_BYTES};
+use shoal_shm::arena::{Arena, Block, Cache, MAX_IDLE_BYTES as NEGLIGIBLE_BYTES};
 use shoal_shm::background;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::{AtomicU64, Mutex};

@@ -205,7 +205,7 @@ impl State {
     }
 
     /// Decides whether to request an invitation for the next message. `Moved`: the message has received the copy, so
-    /// read-ahead paid off. `Useless`: the message has no long array or already had room for it, so a copy cannot help.
+    /// read-ahead paid off. `NotNeeded`: the message has no long array or already had room for it, so a copy cannot help.
     fn on_take(&mut self, used: BufferUse, was_invited: bool) {
         self.used_at = mono_ns();
         let has_given_up = std::mem::take(&mut self.has_given_up);
@@ -215,7 +215,7 @@ impl State {
             self.backoff = self.next_backoff;
             self.next_backoff = (2 * self.next_backoff + 1).min(MAX_BACKOFF);
         }
-        self.wants_invitation = used != BufferUse::Useless && self.backoff == 0;
+        self.wants_invitation = used != BufferUse::NotNeeded && self.backoff == 0;
         self.backoff = self.backoff.saturating_sub(1);
     }
 }
@@ -228,7 +228,7 @@ mod tests {
     fn invitations(state: &mut State, messages: usize, result: BufferUse) -> usize {
         let take = |_: &usize| {
             let is_invited = state.wants_invitation;
-            state.on_take(if is_invited { result } else { BufferUse::Empty }, is_invited);
+            state.on_take(if is_invited { result } else { BufferUse::NoCopy }, is_invited);
             is_invited
         };
         (0..messages).filter(take).count()
@@ -238,8 +238,8 @@ mod tests {
     fn invitations_in_vain_become_rare_and_one_success_ends_that() {
         let mut state = State::default();
         assert_eq!(invitations(&mut state, 101, BufferUse::Moved), 100);
-        assert_eq!(invitations(&mut state, 15, BufferUse::Empty), 4);
-        assert_eq!(invitations(&mut state, 160, BufferUse::Empty), 10);
+        assert_eq!(invitations(&mut state, 15, BufferUse::NoCopy), 4);
+        assert_eq!(invitations(&mut state, 160, BufferUse::NoCopy), 10);
         assert_eq!(invitations(&mut state, 100, BufferUse::Moved), 100);
     }
 
@@ -249,7 +249,7 @@ mod tests {
         let take = |_: &usize| {
             let is_invited = state.wants_invitation;
             state.has_given_up = is_invited;
-            state.on_take(if is_invited { BufferUse::Moved } else { BufferUse::Empty }, is_invited);
+            state.on_take(if is_invited { BufferUse::Moved } else { BufferUse::NoCopy }, is_invited);
             is_invited
         };
         assert_eq!((0..176).filter(take).count(), 14);

@@ -140,7 +140,7 @@ pub enum SettingsError {
     Unencrypted,
     /// A setting could not be enforced, or would have no effect.
     #[error("{0}")]
-    Useless(String),
+    NotNeeded(String),
 }
 
 fn read_text(path: &Path) -> Result<String, SettingsError> {
@@ -245,10 +245,10 @@ impl Settings {
     /// Certificates are missing, or a setting could not be enforced.
     pub fn options(self, domain_id: usize) -> Result<Options, SettingsError> {
         if self.dds {
-            return Err(SettingsError::Useless("this program speaks only Zenoh: run `shoal bridge --dds`".into()));
+            return Err(SettingsError::NotNeeded("this program speaks only Zenoh: run `shoal bridge --dds`".into()));
         }
         if let Some(option) = first_given(Self::DDS_ONLY, [self.humble, self.forward]) {
-            return Err(SettingsError::Useless(format!("--{option} has no effect on Zenoh: give --dds, too")));
+            return Err(SettingsError::NotNeeded(format!("--{option} has no effect on Zenoh: give --dds, too")));
         }
         let link = self.link()?;
         self.with_link(domain_id, link)
@@ -259,7 +259,7 @@ impl Settings {
     /// # Errors
     /// A setting has no meaning on DDS.
     pub fn dds_options(self, domain_id: usize) -> Result<Options, SettingsError> {
-        let useless = |advice: String| Err(SettingsError::Useless(advice));
+        let useless = |advice: String| Err(SettingsError::NotNeeded(advice));
         let given = [
             !self.listen.is_empty(),
             !self.connect.is_empty(),
@@ -307,7 +307,7 @@ impl Settings {
             exempt: unwrap_texts(self.no_namespace),
             rules: Rules { allow: unwrap_texts(self.allow), deny: unwrap_texts(self.deny) },
         };
-        check_rules(&view, &link).map_err(SettingsError::Useless)?;
+        check_rules(&view, &link).map_err(SettingsError::NotNeeded)?;
         let name = self.name.map(|Text(name)| name).unwrap_or_default();
         let patience = self.patience.map_or(DEFAULT_RECONNECT_TIMEOUT, |Seconds(patience)| patience);
         Ok(Options { domain_id, name, view, topics: unwrap_texts(self.topic), patience, link, dds, supervisor: None })
@@ -333,7 +333,7 @@ impl Settings {
         let timeout = self.link_timeout.map_or(LinkOptions::default().timeout, |Seconds(timeout)| timeout);
         if !LINK_TIMEOUTS.contains(&timeout) {
             let seconds = timeout.as_secs_f64();
-            return Err(SettingsError::Useless(format!(
+            return Err(SettingsError::NotNeeded(format!(
                 "--link-timeout {seconds} cannot be used: give 1 to 3600 seconds"
             )));
         }

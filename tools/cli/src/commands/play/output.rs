@@ -4,7 +4,7 @@ use crate::format::count;
 use crate::status_line::StatusLine;
 use serde_json::{json, Value};
 use shoal_bags::{PlayEnd, PlayEvent, PlayProgress, PlayReport, Undelivered};
-use shoal_shm::arena::KEEP;
+use shoal_shm::arena::MAX_IDLE_BYTES;
 use std::time::Duration;
 
 pub struct Reporter {
@@ -39,9 +39,9 @@ impl Reporter {
             self.line.print(&format!("{messages} of {topic} could not be sent: {reason}"));
         }
         for reader in &report.undelivered {
-            // With `--quiet`, report unread messages only if they are at risk. Up to `KEEP` bytes are never evicted
+            // With `--quiet`, report unread messages only if they are at risk. Up to `MAX_IDLE_BYTES` bytes are never evicted
             // after the player exits.
-            if reader.is_loss() || reader.topic_bytes > KEEP || !self.quiet {
+            if reader.is_loss() || reader.topic_bytes > MAX_IDLE_BYTES || !self.quiet {
                 self.line.print(&undelivered(reader));
             }
         }
