@@ -21,7 +21,7 @@ class Teleop:
         self.node = ros.start(name)
         self.is_sending = True
         self.sent: dict[str, list[float]] = {}
-        #: For each topic, the earliest time at which its publisher can have matched.
+        #: For each topic, the earliest time at which this node's endpoint can have matched.
         self.matched: dict[str, float] = {}
         #: For each topic, when each message was sent and when it has arrived.
         self.arrivals: dict[str, list[tuple[float, float]]] = {}
@@ -40,14 +40,20 @@ class Teleop:
                 publisher.publish(HEADER.pack(b"\0\1\0\0", 0, 0, size, times[-1]) + rest)
         self.node.create_timer(1 / rate, publish)
 
-    def receive(self, topic: str, depth: int, is_reliable: bool, **_: Any) -> None:
+    def receive(self, topic: str, rate: float, depth: int, is_reliable: bool, **_: Any) -> None:
         times = self.arrivals.setdefault(topic, [])
 
         def note(message: bytes) -> None:
             times.append((HEADER.unpack_from(message)[-1], time.monotonic()))
         events = SubscriptionEventCallbacks(message_lost=lambda event: self.lost.update({topic: event.total_count}))
-        self.node.create_subscription(UInt8MultiArray, topic, note, ros.qos(depth, reliable=is_reliable), raw=True,
-                                      event_callbacks=events)
+        subscription = self.node.create_subscription(UInt8MultiArray, topic, note, ros.qos(depth, reliable=is_reliable),
+                                                     raw=True, event_callbacks=events)
+
+        def check_match() -> None:
+            if subscription.get_publisher_count():
+                self.matched[topic] = time.monotonic() - 1 / rate
+                timer.cancel()
+        timer = self.node.create_timer(1 / rate, check_match)
 
 
 def run(name: str, sent: list[dict[str, Any]], received: list[dict[str, Any]]) -> None:

@@ -41,7 +41,7 @@ def remote_readers(record: Record, topic: str) -> list[Reader]:
 
 
 def possible_losses(record: Record, reader: Reader) -> set[float]:
-    """All that the reader has not got since the publisher has matched."""
+    """All that the reader has not got since the topic first had a match."""
     end = reader.arrivals[-1][1] + REPORT_DELAY if reader.was_killed and reader.arrivals else math.inf
     return record.missed(reader, record.matched[reader.topic], end)
 

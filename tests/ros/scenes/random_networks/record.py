@@ -32,7 +32,7 @@ class Record(NamedTuple):
     end: float
     #: For each topic, when each message was sent.
     sent: dict[str, list[float]]
-    #: For each topic, since when its publisher has had a subscription.
+    #: For each topic, when its publisher or a subscription first reported a match.
     matched: dict[str, float]
     readers: list[Reader]
     #: What the robot has sent between `begin` and `end`, without the download.

@@ -206,6 +206,9 @@ class Setup:
             for topic, times in node.answer["sent"].items():
                 sent.setdefault(topic, []).extend(times)
         readers = [reader for node in nodes for reader in node.readers()]
-        # After a reboot, the times of the first publishers count.
-        matched = {topic: since for node in reversed(nodes) for topic, since in node.answer["matched"].items()}
+        # DDS matches each side on its own, and the domain shows a DDS reader only after its node is announced.
+        matched: dict[str, float] = {}
+        for node in nodes:
+            for topic, since in node.answer["matched"].items():
+                matched[topic] = min(since, matched.get(topic, since))
         return Record(begin, end, sent, matched, readers, sent_bytes, reports)
