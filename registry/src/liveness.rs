@@ -1,31 +1,34 @@
-//! Whether the process of a context is alive, and how it has ended. The kernel knows both. The QoS policy "liveliness"
-//! is a different thing.
+//! Whether the process of a context is alive. The QoS policy "liveliness" is a different thing.
 //!
 //! Each context exclusively locks one byte of a lock file, its life byte. The kernel releases that lock when the
-//! context's process dies.
+//! context's process dies. The domain's file `lock` has these bytes:
+//!
+//! | byte | who locks it |
+//! |---|---|
+//! | 0 | every member of the domain (shared) |
+//! | 1 + i | context i, or the reaper that cleans up after it |
+//! | 1 + `MAX_CONTEXTS` | the player of a lock-step run |
+//! | 2 + `MAX_CONTEXTS` | every active reaper (shared): see [`REAPERS_BYTE`] |
 //!
 //! To test one byte, the kernel walks through all locks of the file. With a thousand contexts in one file, checking all
-//! of them would take a million steps. So the first 64 contexts use the file `lock`, and each further group of 64 has
-//! its own file. All members of the domain hold byte 0 of `lock`, and nobody removes a file while any process holds
-//! that byte. So a name leads all members to the same file.
+//! of them would take a million steps. So only the first 64 contexts are tested in `lock`, and each further group of 64
+//! has its own file. The middleware never removes these files while byte 0 is locked, so all members open the same ones.
 //!
-//! Somebody else may remove these files, though. `lock` is the only one that all members keep open, so every context
-//! also locks its byte there. For a context beyond the first 64, a probe tests `lock` only if the byte in its group's
-//! file is unlocked.
+//! A user or systemd may still delete them. A group's file can then no longer be opened, but all members keep `lock`
+//! open. So every context also locks its byte in `lock`, and a probe falls back to that byte if it finds no lock in the
+//! group's file.
 
-use crate::layout::{exit_status, open_process, LOCK, MAX_CONTEXTS};
+use crate::layout::{LOCK, MAX_CONTEXTS};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::DomainDir;
 use std::io;
-use std::os::fd::OwnedFd;
-use std::process::{Command, ExitStatus};
 use std::sync::Arc;
 
 /// How many contexts share a lock file.
 const CONTEXTS_PER_FILE: usize = 64;
 
-/// The byte of `lock` on which a reaper has a shared lock while it may hold the life byte of a dead context. It follows
-/// the byte of the lock-step player.
+/// A dead context looks alive while a reaper holds its life byte, so the reaper also locks this byte of `lock`. A
+/// process that is short of memory tests it, to learn whether memory is about to be freed and is worth waiting for.
 pub(crate) const REAPERS_BYTE: u64 = 2 + MAX_CONTEXTS as u64;
 
 /// The file that contains the life byte of context `index`.
@@ -117,28 +120,6 @@ impl<'a> LivenessProbe<'a> {
             }
         };
         Ok(&self.open.insert(open).1)
-    }
-}
-
-/// The process of another context. The handle stays valid after the process has ended.
-pub struct Process(pub(crate) OwnedFd);
-
-impl Process {
-    /// Whether this kernel reports how a process has ended, as Linux does from 6.15 on. This tries it with a child
-    /// process, because Linux 6.13 and 6.14 answer for a live process only. `None`: no child can be started or awaited.
-    pub fn kernel_reports_status() -> Option<bool> {
-        let mut child = Command::new("/bin/sh").args(["-c", "exit"]).env_clear().spawn().ok()?;
-        let process = open_process(child.id()).map(Process);
-        child.wait().ok()?;
-        Some(matches!(process.and_then(|process| process.status()), Ok(Some(_))))
-    }
-
-    /// How the process has ended. `None` until its parent has waited for it.
-    ///
-    /// # Errors
-    /// The process has ended, and the kernel is older than Linux 6.15.
-    pub fn status(&self) -> io::Result<Option<ExitStatus>> {
-        exit_status(&self.0)
     }
 }
 

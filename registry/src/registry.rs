@@ -13,10 +13,11 @@ use crate::layout::bitmap;
 use crate::layout::{
     effective_uid, open_process, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords, BLOCK,
 };
-use crate::liveness::{LivenessLock, LivenessProbe, Process};
+use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
 use crate::memory::hazards::HazardScan;
+use crate::process::Process;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
 use crate::wakeup::handshake::set_request;

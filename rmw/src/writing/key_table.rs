@@ -101,9 +101,9 @@ impl KeyTable {
         memory: &mut TableMemory<'_>,
     ) -> Result<Self, AllocError> {
         let mut ring = Writer::new(memory.registry.context_index(), HEADER, 1);
-        let mut table = ResponseTable::replaced(memory.cache, memory.location()?, None)?;
+        let mut table = ResponseTable::create_or_grow(memory.cache, memory.location()?, None)?;
         table.next_index();
-        table.enter(memory.cache, DROPS_ENTRY, [0; 16]);
+        table.assign(memory.cache, DROPS_ENTRY, [0; 16]);
         // Allocate the ring for the count of drops now, because drops happen when no memory is left.
         table.commit(memory.cache, DROPS_ENTRY, |cache, _, descriptor| ring.make_room(cache, descriptor))?;
         Ok(Self {
@@ -188,7 +188,7 @@ impl KeyTable {
         }
         while self.free.is_empty() && self.drop_oldest(None, memory) {}
         let index = self.free.pop()?;
-        self.table.rename(memory.cache, index, key.0);
+        self.table.change_id(memory.cache, index, key.0);
         self.entries[index].key = Some(key);
         self.by_key.insert(key, index);
         Some(index)
@@ -203,7 +203,7 @@ impl KeyTable {
         }
         if self.table.next_index().is_none() {
             let larger =
-                memory.location().and_then(|word| ResponseTable::replaced(memory.cache, word, Some(&self.table)));
+                memory.location().and_then(|word| ResponseTable::create_or_grow(memory.cache, word, Some(&self.table)));
             let Ok(larger) = larger else { return };
             memory.cache.free_later(std::mem::replace(&mut self.table, larger).block());
             self.table.next_index();

@@ -90,7 +90,7 @@ impl Responses {
     fn forget(&mut self, client: ClientKey) {
         let Some((index, writer)) = self.clients.remove(&client).and_then(|client| client.ring) else { return };
         if let Some(table) = &self.table {
-            table.leave(&self.cache, index);
+            table.release(&self.cache, index);
         }
         self.free.push(index);
         self.closing.push(writer);
@@ -205,7 +205,7 @@ impl Responses {
             None => self.next_index(context.registry())?,
         };
         let Some(table) = &self.table else { return Ok(()) };
-        table.enter(&self.cache, index, client.to_ne_bytes());
+        table.assign(&self.cache, index, client.to_ne_bytes());
         if let Some(known) = self.clients.get_mut(&client) {
             known.ring = Some((index, Writer::new(context.registry().context_index(), stride_for(None), 1)));
         }
@@ -217,7 +217,7 @@ impl Responses {
             return Ok(index);
         }
         let Some(hot) = registry.graph().hot(self.service.index) else { return Ok(0) };
-        let mut larger = ResponseTable::replaced(&mut self.cache, hot.response_table(), self.table.as_ref())?;
+        let mut larger = ResponseTable::create_or_grow(&mut self.cache, hot.response_table(), self.table.as_ref())?;
         let index = larger.next_index().unwrap_or(0);
         if let Some(old) = self.table.replace(larger) {
             self.cache.free_later(old.block());

@@ -1,19 +1,17 @@
-//! The table of a service's response rings. A service has one ring for each client, and a client searches the table for
-//! its own.
+//! A table of rings, each under a 16-byte ID. A service has one response ring for each client, and a client searches
+//! the table for its own ID, which is unique in the domain. A publisher with keys uses the same table as its key table,
+//! with a ring for each key, and the key as the ID. The comments here speak of services and clients for both uses.
 //!
-//! The table is in the service's memory. An entry has 64 bytes, `{name of the client: 2 words | head | ring descriptor
-//! | in use | 0 0 0}`. A client's name has 16 bytes and is unique in the whole domain. A descriptor in the service's
-//! hot cell locates the table. It has the format of a ring's descriptor, with entries for slots. An entry keeps its
-//! index when the table grows.
-//!
-//! A publisher with keys has such a table too, with a ring for each key. There an entry's name identifies the key.
+//! The table is in the service's memory. An entry has 64 bytes, `{ID: 2 words | head | ring descriptor | in use |
+//! 0 0 0}`. A descriptor in the service's hot cell locates the table. It has the format of a ring's descriptor, with
+//! entries for slots. To grow, the table is replaced with a larger copy, in which each entry keeps its index.
 //!
 //! Only the service writes the table. If it dies between any two stores, a client sees an entry that is not in use, or
-//! a head from before the response.
+//! a head from before the response. In the names of the crash points, `named` means published to clients.
 
 use crate::arena::{AllocError, Block};
 use crate::crash_point;
-use crate::ring::{plausible, BlockAllocator, RingDesc, Segments};
+use crate::ring::{clamp_head, BlockAllocator, RingDesc, Segments};
 use crate::sync::{fence, AtomicU64, Ordering};
 
 const ENTRY_BYTES: usize = 64;
@@ -27,32 +25,34 @@ const MAX_RETRIES: usize = 32;
 /// The most entries that a client searches. A larger table is a sign of a broken peer.
 const MAX_ENTRIES: u64 = 1 << 16;
 
-/// The memory orders of the table. A loom model overrides one of them with a weaker one, to show that it is needed.
+/// The memory orders of the table. They are in a trait so that a loom model can override one of them with a weaker one,
+/// to show that it is needed.
 trait Strength {
-    // ORDERING(responses.entry): Release. A client that finds its own name in an entry sees the head that belongs to
-    // that name, even if the entry is still marked in use from the previous client. The name is also stored before the
-    // entry is marked in use. Pairs with `find_entry`.
-    const ENTERED: Ordering = Ordering::Release;
+    // ORDERING(responses.entry): Release. A client that finds its own ID in an entry sees the head that belongs to that
+    // ID, even if the entry is still marked in use from the previous client. The ID is also stored before the entry is
+    // marked in use. Pairs with `find_entry`.
+    const PUBLISH_ENTRY: Ordering = Ordering::Release;
 
     // ORDERING(responses.table): Release: the copied entries are stored before the table's location is. Pairs with
     // `find_entry`.
-    const NAMED: Ordering = Ordering::Release;
+    const PUBLISH_TABLE: Ordering = Ordering::Release;
 
     /// The fence between storing the location of a new table and reusing the old table's memory.
-    /// ORDERING(responses.table): pairs with `SEEN`: a client that read a word written after this sees the new table's
+    /// ORDERING(responses.table): pairs with `READ_ENTRY`: a client that read a word written after this sees the new table's
     /// location.
-    fn replaced() {
+    fn fence_before_reuse() {
         fence(Ordering::Release);
     }
 
-    // ORDERING(responses.table): Acquire; pairs with `replaced`: a client that read reused memory of an old table sees
-    // that it was replaced.
-    // ORDERING(responses.entry): Acquire: a client that sees an entry in use sees its name, and one that sees the name
-    // sees its head. Pairs with ResponseTable::enter.
+    // ORDERING(responses.table): Acquire; pairs with `fence_before_reuse`: a client that read reused memory of an old
+    // table sees that it was replaced.
+    // ORDERING(responses.entry): Acquire: a client that sees an entry in use sees its ID, and one that sees the ID
+    // sees its head. Pairs with ResponseTable::assign.
     // ORDERING(ring.head): Acquire: a client that sees the head sees the responses. Pairs with ResponseTable::commit.
-    const SEEN: Ordering = Ordering::Acquire;
+    const READ_ENTRY: Ordering = Ordering::Acquire;
 }
 
+/// The orders at full strength, which all code but those models uses.
 struct Full;
 impl Strength for Full {}
 
@@ -71,15 +71,15 @@ impl ResponseTable {
     ///
     /// # Errors
     /// There is no memory. Nothing has changed.
-    pub fn replaced(
+    pub fn create_or_grow(
         arena: &mut impl BlockAllocator,
         desc_word: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
-        ResponseTable::replaced_with::<Full>(arena, desc_word, old)
+        ResponseTable::create_or_grow_with::<Full>(arena, desc_word, old)
     }
 
-    fn replaced_with<S: Strength>(
+    fn create_or_grow_with<S: Strength>(
         arena: &mut impl BlockAllocator,
         desc_word: &AtomicU64,
         old: Option<&ResponseTable>,
@@ -87,10 +87,10 @@ impl ResponseTable {
         let larger = ResponseTable::alloc_doubled(arena, old)?;
         crash_point!("responses.table_copied");
         if let Some(desc) = larger.descriptor() {
-            desc_word.store(desc.word(), S::NAMED);
+            desc_word.store(desc.word(), S::PUBLISH_TABLE);
         }
         crash_point!("responses.table_named");
-        S::replaced();
+        S::fence_before_reuse();
         Ok(larger)
     }
 
@@ -107,38 +107,38 @@ impl ResponseTable {
     }
 
     /// Gives a free entry to a client.
-    pub fn enter(&self, arena: &impl BlockAllocator, index: usize, client: [u8; 16]) {
-        self.enter_with::<Full>(arena, index, client);
+    pub fn assign(&self, arena: &impl BlockAllocator, index: usize, client: [u8; 16]) {
+        self.assign_with::<Full>(arena, index, client);
     }
 
-    fn enter_with<S: Strength>(&self, arena: &impl BlockAllocator, index: usize, client: [u8; 16]) {
+    fn assign_with<S: Strength>(&self, arena: &impl BlockAllocator, index: usize, client: [u8; 16]) {
         let entry = self.entry(arena, index);
         let (low, high) = words_of(client);
         entry[HEAD].store(0, Ordering::Relaxed);
         entry[RING].store(0, Ordering::Relaxed);
-        entry[0].store(low, S::ENTERED);
-        entry[1].store(high, S::ENTERED);
+        entry[0].store(low, S::PUBLISH_ENTRY);
+        entry[1].store(high, S::PUBLISH_ENTRY);
         crash_point!("responses.entry_filled");
-        entry[IN_USE].store(1, S::ENTERED);
+        entry[IN_USE].store(1, S::PUBLISH_ENTRY);
         crash_point!("responses.entry_named");
     }
 
-    /// Gives an entry another name, and leaves its ring as it is. The caller has retired all samples of that ring.
-    pub fn rename(&self, arena: &impl BlockAllocator, index: usize, name: [u8; 16]) {
-        self.rename_with::<Full>(arena, index, name);
+    /// Gives an entry another ID, and leaves its ring as it is. The caller has retired all samples of that ring.
+    pub fn change_id(&self, arena: &impl BlockAllocator, index: usize, id: [u8; 16]) {
+        self.change_id_with::<Full>(arena, index, id);
     }
 
-    fn rename_with<S: Strength>(&self, arena: &impl BlockAllocator, index: usize, name: [u8; 16]) {
+    fn change_id_with<S: Strength>(&self, arena: &impl BlockAllocator, index: usize, id: [u8; 16]) {
         let entry = self.entry(arena, index);
-        let (low, high) = words_of(name);
-        // ORDERING(responses.entry): Release: a reader that sees the new name sees that the samples of the old name are
-        // retired. Pairs with `Entry::name`.
-        entry[0].store(low, S::ENTERED);
-        entry[1].store(high, S::ENTERED);
+        let (low, high) = words_of(id);
+        // ORDERING(responses.entry): Release: a reader that sees the new ID sees that the samples of the old ID are
+        // retired. Pairs with `Entry::id`.
+        entry[0].store(low, S::PUBLISH_ENTRY);
+        entry[1].store(high, S::PUBLISH_ENTRY);
     }
 
     /// Frees a client's entry.
-    pub fn leave(&self, arena: &impl BlockAllocator, index: usize) {
+    pub fn release(&self, arena: &impl BlockAllocator, index: usize) {
         self.entry(arena, index)[IN_USE].store(0, Ordering::Release);
     }
 
@@ -195,8 +195,8 @@ impl ResponseTable {
     }
 }
 
-fn words_of(client: [u8; 16]) -> (u64, u64) {
-    let whole = u128::from_le_bytes(client);
+fn words_of(id: [u8; 16]) -> (u64, u64) {
+    let whole = u128::from_le_bytes(id);
     (whole as u64, (whole >> 64) as u64)
 }
 
@@ -215,12 +215,12 @@ impl Entry<'_> {
 
     /// The number of the ring's last sample.
     pub fn head(&self) -> u64 {
-        plausible(self.words[HEAD].load(Full::SEEN))
+        clamp_head(self.words[HEAD].load(Full::READ_ENTRY))
     }
 
-    /// The entry's name. It is a mixture of two names while the entry is [renamed](ResponseTable::rename).
-    pub fn name(&self) -> [u8; 16] {
-        let [low, high] = [0, 1].map(|word| u128::from(self.words[word].load(Full::SEEN)));
+    /// The entry's ID. It is a mixture of two IDs during [`ResponseTable::change_id`].
+    pub fn id(&self) -> [u8; 16] {
+        let [low, high] = [0, 1].map(|word| u128::from(self.words[word].load(Full::READ_ENTRY)));
         (high << 64 | low).to_le_bytes()
     }
 
@@ -246,7 +246,7 @@ impl<'a> TableView<'a> {
     #[inline(always)]
     pub fn open(segments: &'a (impl Segments + ?Sized), desc_word: &AtomicU64) -> Option<Self> {
         // ORDERING(responses.table): Acquire: a new table's entries come before its location in `desc_word`. Pairs with
-        // ResponseTable::replaced.
+        // ResponseTable::create_or_grow.
         let table = desc_word.load(Ordering::Acquire);
         let desc = RingDesc::checked(table)?;
         if desc.stride() != ENTRY_BYTES || desc.capacity() > MAX_ENTRIES {
@@ -296,10 +296,10 @@ fn find_head_with<'a, S: Strength>(
 ) -> Option<(Entry<'a>, u64)> {
     for _ in 0..MAX_RETRIES {
         let table = desc_word.load(Ordering::Relaxed);
-        let found =
-            find_entry::<S>(segments, desc_word, client, hint).map(|entry| (entry.words[HEAD].load(S::SEEN), entry));
+        let found = find_entry::<S>(segments, desc_word, client, hint)
+            .map(|entry| (entry.words[HEAD].load(S::READ_ENTRY), entry));
         if desc_word.load(Ordering::Relaxed) == table {
-            return found.map(|(head, entry)| (entry, plausible(head)));
+            return found.map(|(head, entry)| (entry, clamp_head(head)));
         }
     }
     None
@@ -315,7 +315,7 @@ fn find_entry<'a, S: Strength>(
     let view = TableView::open(segments, desc_word)?;
     let wanted = words_of(client);
     let is_own = |Entry { words, .. }: &Entry<'_>| {
-        words[IN_USE].load(S::SEEN) == 1 && (words[0].load(S::SEEN), words[1].load(S::SEEN)) == wanted
+        words[IN_USE].load(S::READ_ENTRY) == 1 && (words[0].load(S::READ_ENTRY), words[1].load(S::READ_ENTRY)) == wanted
     };
     view.entry(*hint).filter(is_own).or_else(|| {
         *hint = (0..view.capacity()).find(|index| view.entry(*index).filter(is_own).is_some())?;

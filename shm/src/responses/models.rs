@@ -13,8 +13,8 @@ const NEXT: [u8; 16] = [9; 16];
 fn service() -> (FixedArena, Arc<AtomicU64>, ResponseTable) {
     let mut memory = FixedArena::new(1024);
     let name = Arc::new(AtomicU64::new(0));
-    let table = ResponseTable::replaced(&mut memory.arena, &name, None).expect("room");
-    table.enter(&memory.arena, 0, LAST);
+    let table = ResponseTable::create_or_grow(&mut memory.arena, &name, None).expect("room");
+    table.assign(&memory.arena, 0, LAST);
     table.entry(&memory.arena, 0)[HEAD].store(4, Ordering::Release);
     (memory, name, table)
 }
@@ -24,8 +24,8 @@ fn next_client<S: Strength + 'static>() {
     let (memory, name, table) = service();
     let peer = memory.peer();
     let service = thread::spawn(move || {
-        table.leave(&memory.arena, 0);
-        table.enter_with::<S>(&memory.arena, 0, NEXT);
+        table.release(&memory.arena, 0);
+        table.assign_with::<S>(&memory.arena, 0, NEXT);
     });
     let head = find_head_with::<S>(&peer, &name, NEXT, &mut 0).map(|(_, head)| head);
     assert!(matches!(head, None | Some(0)), "{FOREIGN}: {head:?}");
@@ -37,7 +37,7 @@ fn growing_table<S: Strength + 'static>(word: usize) {
     let (mut memory, name, table) = service();
     let (peer, names) = (memory.peer(), name.clone());
     let service = thread::spawn(move || {
-        let _larger = ResponseTable::replaced_with::<S>(&mut memory.arena, &names, Some(&table)).expect("room");
+        let _larger = ResponseTable::create_or_grow_with::<S>(&mut memory.arena, &names, Some(&table)).expect("room");
         memory.scribble(table.block, word);
     });
     let head = find_head_with::<S>(&peer, &name, LAST, &mut 0).map(|(_, head)| head);
@@ -52,10 +52,10 @@ fn next_key<S: Strength + 'static>() {
     let state = retired.clone();
     let publisher = thread::spawn(move || {
         state.store(1, Ordering::Relaxed);
-        table.rename_with::<S>(&memory.arena, 0, NEXT);
+        table.change_id_with::<S>(&memory.arena, 0, NEXT);
     });
     let entry = TableView::open(&peer, &name).and_then(|view| view.entry(0)).expect("an entry");
-    assert!(entry.name() == LAST || retired.load(Ordering::Relaxed) == 1, "{OTHER_KEY}");
+    assert!(entry.id() == LAST || retired.load(Ordering::Relaxed) == 1, "{OTHER_KEY}");
     publisher.join().expect("the publisher");
 }
 
@@ -65,22 +65,22 @@ const ASTRAY: &str = "a client does not find its responses";
 
 struct WeakEntry;
 impl Strength for WeakEntry {
-    const ENTERED: Ordering = Ordering::Relaxed;
+    const PUBLISH_ENTRY: Ordering = Ordering::Relaxed;
 }
 
 struct WeakName;
 impl Strength for WeakName {
-    const NAMED: Ordering = Ordering::Relaxed;
+    const PUBLISH_TABLE: Ordering = Ordering::Relaxed;
 }
 
 struct NoFenceOfTheService;
 impl Strength for NoFenceOfTheService {
-    fn replaced() {}
+    fn fence_before_reuse() {}
 }
 
 struct WeakLoad;
 impl Strength for WeakLoad {
-    const SEEN: Ordering = Ordering::Relaxed;
+    const READ_ENTRY: Ordering = Ordering::Relaxed;
 }
 
 model! {

@@ -26,12 +26,12 @@ pub fn head_after_registering(head: &AtomicU64) -> u64 {
 #[inline]
 pub fn newest(head: &AtomicU64) -> u64 {
     // ORDERING(ring.head): Acquire: the samples up to the head are seen with it. Pairs with `Writer::commit`.
-    plausible(head.load(Ordering::Acquire))
+    clamp_head(head.load(Ordering::Acquire))
 }
 
 /// Clamps a head that a peer wrote to the highest possible sequence number, so that adding 1 cannot overflow.
 #[inline]
-pub fn plausible(head: u64) -> u64 {
+pub fn clamp_head(head: u64) -> u64 {
     head.min(MAX_SEQUENCE)
 }
 
@@ -53,7 +53,7 @@ pub(super) fn heads_with<S: Strength>(heads: &[&AtomicU64]) -> Option<Vec<u64>> 
     let first: Vec<u64> = heads.iter().map(|head| head.load(S::FIRST_ROUND)).collect();
     let same = |(head, first): (&&AtomicU64, &u64)| head.load(Ordering::Acquire) == *first;
     let is_unchanged = !S::SECOND_ROUND || heads.iter().zip(&first).all(same);
-    is_unchanged.then(|| first.into_iter().map(plausible).collect())
+    is_unchanged.then(|| first.into_iter().map(clamp_head).collect())
 }
 
 #[inline]

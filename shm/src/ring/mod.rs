@@ -114,7 +114,7 @@ mod strength;
 mod writer;
 
 pub use desc::{ChunkRef, RingDesc, MAX_STRIDE};
-pub use heads::{generation_after_commit, head_after_registering, heads_at_once, newest, plausible};
+pub use heads::{clamp_head, generation_after_commit, head_after_registering, heads_at_once, newest};
 pub use memory::BlockAllocator;
 pub(crate) use offering::retire_for_owner;
 pub use payload::{InlineBuf, Loan, Payload};

@@ -72,7 +72,7 @@ impl<'a> ReportCell<'a> {
     }
 
     /// For the context: whether the player has asked for an inspection in this turn.
-    pub fn is_inspected(&self, turn: Turn) -> bool {
+    pub fn is_inspection_requested(&self, turn: Turn) -> bool {
         self.inspected.load(Ordering::Relaxed) == turn.0
     }
 }

@@ -1,6 +1,10 @@
 //! The gate of a context: where its threads wait during a lock-step run until the schedule chooses them. Such a run
 //! lets one thread of the domain work at a time. The player gives each context turns, in which the context may handle
 //! messages. The gate does the locking, sleeping and system calls; the [`Schedule`] makes the decisions.
+//!
+//! The context and the player communicate through two cells in shared memory. In the *turn cell*, the player opens a
+//! turn and the context marks it as finished. In the *report cell*, the context lists signs that the run may not be
+//! repeatable (*concerns*), and the player can request an inspection of the context's threads.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +14,7 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Mutex;
 use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
 
-use super::process::{all_asleep, other_threads, this_thread, user_threads, ThreadId};
+use super::process::{all_asleep, other_threads, this_thread, user_threads, Sleep, ThreadId};
 use super::schedule::{Next, Schedule};
 use super::thread::Awaited;
 use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
@@ -79,7 +83,8 @@ struct State {
     has_run: bool,
     /// When the threads of the process were last listed.
     inspected: Option<Instant>,
-    /// The other threads of the process when the context's first node was created.
+    /// The other threads of the process when the context's first node was created. One of them may be the thread that
+    /// ROS starts to flush its log, whose periodic wake-ups an inspection must not report as a concern.
     early_threads: Option<Vec<ThreadId>>,
 }
 
@@ -102,18 +107,19 @@ impl State {
         Some((schedule, turn))
     }
 
-    /// Closes the turn and wakes the player. Also passes on the concerns: signs that the run may not be repeatable.
+    /// Closes the turn and wakes the player. Also reports the concerns, after an inspection if one is due.
     fn finish(&mut self, registry: &Registry, now: Instant, turn: Turn, end: TurnEnd) {
         let report = registry.turns().report_cell(registry.context_index());
         let (Some(schedule), Some(cell), Some(report)) = (&mut self.schedule, registry.own_turn_cell(), report) else {
             return;
         };
-        let is_last = report.is_inspected(turn);
-        if is_last || self.inspected.is_none_or(|at| now.duration_since(at) >= INSPECTION_PERIOD) {
+        // The player requests an inspection only at the end of the run.
+        let is_end_of_run = report.is_inspection_requested(turn);
+        if is_end_of_run || self.inspected.is_none_or(|at| now.duration_since(at) >= INSPECTION_PERIOD) {
             self.inspected = Some(now);
             schedule.inspect(&user_threads(self.early_threads.as_deref().unwrap_or_default()));
         }
-        if is_last {
+        if is_end_of_run {
             schedule.inspect_timeouts();
         }
         report.report(turn, schedule.concerns);
@@ -137,6 +143,13 @@ enum Attempt<T> {
     Sleep(Duration),
 }
 
+/// The result of checking in `/proc` whether all other threads of the process sleep.
+enum SleepCheck {
+    SomeAwake,
+    /// Has the schedule's change count from before the check, and the sleeping threads.
+    AllAsleep(u64, Vec<(ThreadId, Sleep)>),
+}
+
 impl Gate {
     /// Waits until the waiter has something to report within its scope, or until it times out.
     pub(crate) fn pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> GateResult<W::Found> {
@@ -153,10 +166,15 @@ impl Gate {
             let left = waiter.deadline().map_or(max_sleep, |end| end.saturating_duration_since(Instant::now()));
             let may_poll = slow_wait.is_none() && !has_open_turn(registry);
             match parked.take() {
-                // Before the first sleep, poll briefly for the next turn.
-                None if may_poll && slow_wait.insert(SlowWait::for_turn()).poll(None, || has_open_turn(registry)) => {}
-                // Park, and try once more before sleeping, so that any change after that attempt wakes the thread.
-                None => parked = Some(registry.park_at(waiter.doorbell())),
+                None => {
+                    // Before the first sleep, poll briefly for the next turn.
+                    let has_turn =
+                        may_poll && slow_wait.insert(SlowWait::for_turn()).poll(None, || has_open_turn(registry));
+                    if !has_turn {
+                        // Park, and try once more before sleeping, so that any later change wakes the thread.
+                        parked = Some(registry.park_at(waiter.doorbell()));
+                    }
+                }
                 Some(parked) => drop(parked.sleep(Some(Deadline::after(left.min(max_sleep))))),
             }
         }
@@ -164,7 +182,7 @@ impl Gate {
 
     fn try_pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> Attempt<W::Found> {
         let id = this_thread();
-        // The result of `all_asleep` in the previous iteration, with the schedule's change count from before it.
+        // Set if the previous iteration has made such a check.
         let mut sleep_check = None;
         loop {
             let must_leave = waiter.must_leave();
@@ -178,13 +196,23 @@ impl Gate {
             if !schedule.is_waiting(id) {
                 schedule.arrive(registry, id, waiter.doorbell(), waiter.interest());
             }
-            let is_any_thread_working = sleep_check.take().is_some_and(|(changes, sleepers): (u64, Option<Vec<_>>)| {
-                !sleepers.is_some_and(|sleepers| schedule.accept_sleepers(changes, &sleepers))
-            });
+            let is_any_thread_working = match sleep_check.take() {
+                Some(SleepCheck::AllAsleep(changes, sleepers)) => !schedule.accept_sleepers(changes, &sleepers),
+                Some(SleepCheck::SomeAwake) => true,
+                None => false,
+            };
             let has_timed_out = waiter.deadline().is_some_and(|end| end <= now);
-            let is_open = registry.own_turn_cell().is_some_and(|cell| cell.end_of(turn).is_none());
-            let max_sleep = match is_open.then(|| schedule.next(registry, now, turn, id)) {
-                Some(Next::Run(endpoint)) => {
+            let is_turn_open = registry.own_turn_cell().is_some_and(|cell| cell.end_of(turn).is_none());
+            let next = if is_turn_open {
+                schedule.next(registry, now, turn, id)
+            } else if let Some(found) = waiter.collect(Scope::BetweenTurns) {
+                schedule.leave(registry, now, id);
+                return Attempt::Leave(GateResult::Found(found));
+            } else {
+                Next::Wait
+            };
+            let max_sleep = match next {
+                Next::Run(endpoint) => {
                     let found = waiter.collect(Scope::Turn(endpoint));
                     // A wait that times out in its turn keeps the turn, because the caller may have a timer to run.
                     if found.is_none() && (endpoint.is_some() || !has_timed_out) {
@@ -194,25 +222,19 @@ impl Gate {
                     schedule.start(registry, now, id, endpoint);
                     return Attempt::Leave(found.map_or(GateResult::TimedOut, GateResult::Found));
                 }
-                Some(Next::Finish(end)) => {
+                Next::Finish(end) => {
                     state.finish(registry, now, turn, end);
                     continue;
                 }
-                None => match waiter.collect(Scope::BetweenTurns) {
-                    Some(found) => {
-                        schedule.leave(registry, now, id);
-                        return Attempt::Leave(GateResult::Found(found));
-                    }
-                    None => CHECK_PERIOD,
-                },
-                Some(Next::CheckAsleep(_)) if is_any_thread_working => schedule.watch_period(now),
-                Some(Next::CheckAsleep(changes)) => {
+                Next::CheckAsleep(_) if is_any_thread_working => schedule.watch_period(now),
+                Next::CheckAsleep(changes) => {
                     // Unlock first: a thread that is blocked on this lock would count as asleep.
                     drop(state);
-                    sleep_check = Some((changes, all_asleep()));
+                    sleep_check =
+                        Some(all_asleep().map_or(SleepCheck::SomeAwake, |all| SleepCheck::AllAsleep(changes, all)));
                     continue;
                 }
-                Some(Next::Wait) => CHECK_PERIOD,
+                Next::Wait => CHECK_PERIOD,
             };
             if has_timed_out {
                 schedule.leave(registry, now, id);

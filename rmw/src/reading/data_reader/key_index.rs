@@ -90,7 +90,7 @@ impl KeyIndex {
         }
         // The entry's name is its key. It is loaded before and after the samples, as in a seqlock: the publisher
         // retires all samples before it renames an entry, so the samples found in between have this key.
-        let key = Key(entry.name());
+        let key = Key(entry.id());
         let mut found = Vec::new();
         let mut listed_up_to = newest;
         for number in (self.entries[index].number + 1..=newest).rev() {
@@ -107,7 +107,7 @@ impl KeyIndex {
             stored.is_none_or(|stored| stored.key != key || header(memory, entry, stored.number).is_none())
         };
         let gone = known.iter().take_while(is_gone).count();
-        if !entry.is_current(table) || Key(entry.name()) != key {
+        if !entry.is_current(table) || Key(entry.id()) != key {
             return false;
         }
         self.remove_oldest(index, gone);

@@ -28,7 +28,8 @@ pub(crate) struct AnnouncedNode {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Announcement {
-    /// The participant that has the nodes. A micro-ROS agent announces each board from a participant of its own.
+    /// The participant that has the nodes. This is usually the sender, but a micro-ROS agent has one participant for
+    /// each connected board, and sends the announcements about them from yet another participant.
     pub(crate) participant: ParticipantId,
     pub(crate) nodes: Vec<AnnouncedNode>,
     /// The message had GIDs of 24 bytes.
@@ -68,17 +69,20 @@ impl Announcements {
         self.0.values().any(|received| received.arrived >= since)
     }
 
-    /// The participants that use ROS, each with its announcement if that has arrived. `endpoints` are the readers and
-    /// writers of announcements that DDS has listed at the time `listed`.
-    pub(crate) fn current(
+    /// Returns the participants that use ROS, each with its announcement if that has arrived. Also deletes old
+    /// announcements of absent participants.
+    ///
+    /// `announcers` are all DDS readers and writers of [`TOPIC`] that discovery knew at the time `listed`. A participant
+    /// is present if it owns one of them, or if one of them has sent its announcement.
+    pub(crate) fn prune_and_list(
         &mut self,
         listed: Time,
-        endpoints: &HashSet<Guid>,
+        announcers: &HashSet<Guid>,
     ) -> HashMap<ParticipantId, Option<Announcement>> {
-        let mut current: HashMap<_, _> = endpoints.iter().map(|guid| (guid.participant(), None)).collect();
+        let mut current: HashMap<_, _> = announcers.iter().map(|guid| (guid.participant(), None)).collect();
         let mut absent = Vec::new();
         for (id, received) in &self.0 {
-            if current.contains_key(id) || endpoints.contains(&received.writer) {
+            if current.contains_key(id) || announcers.contains(&received.writer) {
                 current.insert(*id, Some(received.announcement.clone()));
             } else if received.arrived < listed {
                 absent.push((received.arrived, *id));
@@ -192,8 +196,8 @@ mod tests {
         announcements.insert(Time(1), writers[0], about(1));
         announcements.insert(Time(1), writers[1], about(2));
         let board = |number| (ParticipantId([number; 12]), Some(about(number)));
-        assert_eq!(announcements.current(Time(2), &writers.into()), [(agent, None), board(1), board(2)].into());
-        assert_eq!(announcements.current(Time(3), &[writers[1]].into()), [(agent, None), board(2)].into());
+        assert_eq!(announcements.prune_and_list(Time(2), &writers.into()), [(agent, None), board(1), board(2)].into());
+        assert_eq!(announcements.prune_and_list(Time(3), &[writers[1]].into()), [(agent, None), board(2)].into());
     }
 
     #[test]
@@ -203,10 +207,10 @@ mod tests {
         for number in 0..1000 {
             let participant = writer(number).participant();
             announcements.insert(Time(number), writer(number), Announcement { participant, ..about(0) });
-            assert!(announcements.current(Time(number + 1), &HashSet::new()).is_empty());
+            assert!(announcements.prune_and_list(Time(number + 1), &HashSet::new()).is_empty());
         }
         assert_eq!(announcements.0.len(), MAX_ABSENT);
-        assert!(announcements.current(Time(2000), &[writer(900)].into())[&writer(900).participant()].is_some());
+        assert!(announcements.prune_and_list(Time(2000), &[writer(900)].into())[&writer(900).participant()].is_some());
     }
 
     #[test]

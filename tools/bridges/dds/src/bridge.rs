@@ -4,6 +4,7 @@
 use crate::checkpoint::Checkpoint;
 use crate::environment::Environment;
 use crate::error::Result;
+use crate::explanations::{add_connection_hints, add_dropped_datagrams};
 use crate::fast_dds::{interfaces, set_writer_defaults, Interfaces, ParticipantFactory, Plugin};
 use crate::imports::DDS_NODE;
 use crate::session::Session;
@@ -17,10 +18,7 @@ use shoal_bridge_core::status::{DdsStatus, Status, StatusWriter};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{wait, Waitable};
-use std::cell::LazyCell;
-use std::collections::HashSet;
 use std::fs::File;
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// How often the bridge writes its status, and a bridge on standby tries to take over.
@@ -66,7 +64,8 @@ impl Program for Bridge {
         }
         let member = Member::join(options.domain_id, DDS_NODE)?;
         if environment.stays_on_this_computer() {
-            // The note tells nodes that this bridge reaches no other computer. Without it they only log a warning.
+            // Nodes that are limited to localhost warn that a bridge exposes them, unless this note says that it reaches
+            // no other computer. A failure to write the note only causes that needless warning, so it is ignored.
             let _ = member.context.write_note(shoal_rmw::tools::neighbours::localhost::LOCAL_BRIDGE, &[]);
         }
         let mut bridge = Self {
@@ -111,8 +110,8 @@ impl Bridge {
         let checkpoint = Checkpoint::new(lock.try_clone()?);
         let session = Session::open(self.factory.clone(), &self.options, &self.member, checkpoint, had_predecessor)?;
         self.active = Some((session, lock));
-        for caveat in self.factory.caveats() {
-            log::warn!("{caveat}");
+        for warning in self.factory.missing_guarantees() {
+            log::warn!("{warning}");
         }
         // Scripts wait for the words "is connected".
         log::info!(
@@ -120,8 +119,8 @@ impl Bridge {
             self.options.domain_id,
             self.options.view.domain_id
         );
-        if let Some(obstacle) = self.environment.obstacle() {
-            log::warn!("{obstacle}");
+        if let Some(warning) = self.environment.discovery_warning() {
+            log::warn!("{warning}");
         }
         Ok(true)
     }
@@ -153,8 +152,9 @@ impl Bridge {
         if let Some((session, _)) = &mut self.active {
             let before = std::mem::replace(&mut self.interfaces, interfaces());
             if let Some(address) = self.interfaces.addresses.difference(&before.addresses).next() {
-                // Fast DDS derives its host ID from the addresses at process start. Computers without any would share
-                // an ID, and try to talk through shared memory if that is enabled. So restart if there is no peer.
+                // Fast DDS derives its host ID from the IP addresses at process start. All computers that started it
+                // without an address get the same ID, take each other for one host, and try to use shared memory if
+                // that is enabled. Only a restart renews the ID, so restart unless that would disconnect a peer.
                 if session.participants() == 0 {
                     return Ok(Some("this computer has a new network address"));
                 }
@@ -173,7 +173,7 @@ impl Bridge {
         Ok(None)
     }
 
-    /// Handles events and changes of the graphs. Returns the time at which there is more to do.
+    /// Handles events and graph changes, and sends the requests of local clients. Returns when there is more to do.
     fn serve(&mut self) -> Result<Option<Time>> {
         let Some((session, _)) = &mut self.active else { return Ok(None) };
         let (has_new_graph, events_due) = session.handle_events();
@@ -187,10 +187,12 @@ impl Bridge {
         if may_sync && self.sync_due.is_some_and(|due| due <= begun) {
             self.sync_due = session.sync(&self.options, &self.member)?;
             self.earliest_sync = now() + MAX_PAUSE.min(now() - begun);
+            let requests_due = session.send_requests();
             // Run again at once: the update may have added leases to renew, or completed the start-up.
-            return Ok(least([session.send_requests(), Some(begun)]));
+            return Ok(least([requests_due, Some(begun)]));
         }
-        Ok(least([events_due, session.send_requests(), self.sync_due.map(|due| due.max(self.earliest_sync))]))
+        let requests_due = session.send_requests();
+        Ok(least([events_due, requests_due, self.sync_due.map(|due| due.max(self.earliest_sync))]))
     }
 
     /// Waits until there is something to do.
@@ -207,21 +209,18 @@ impl Bridge {
     fn write_status(&mut self) {
         let mut status = match &mut self.active {
             Some((session, _)) => {
-                self.status.write_refused(&self.member.context, session.refusals());
-                session.status(&self.options, self.factory.caveats())
+                self.status.write_refused(&self.member.context, session.refused_by_rules());
+                session.status(&self.options, self.factory.missing_guarantees())
             }
             None => Status {
                 dds: Some(DdsStatus { standby: true, ..DdsStatus::new(&self.options) }),
                 ..Status::new(&self.options, &mut Counters::default(), &mut Counters::default())
             },
         };
-        report_dropped_datagrams(&mut status);
-        status.obstacles.extend(self.environment.obstacle());
+        add_dropped_datagrams(&mut status);
+        status.obstacles.extend(self.environment.discovery_warning());
         if self.active.is_some() && !status.is_connected() {
-            status.obstacles.extend(self.environment.conditions());
-            if self.interfaces.addresses.is_empty() {
-                status.obstacles.push("this computer has no IPv4 address on a running network interface".into());
-            }
+            add_connection_hints(&mut status, &self.environment, &self.interfaces);
         }
         self.status.write(&self.member.context, status);
     }
@@ -232,30 +231,4 @@ fn has_graph_changed(member: &Member) -> Result<bool> {
     let mut ready = [false];
     wait(&member.context, &[Waitable::Guard(member.node.graph_guard())], &mut ready, Some(Duration::ZERO))?;
     Ok(ready[0])
-}
-
-/// Adds the number of [`dropped_datagrams`] to the problem report of each topic that has lost incoming messages.
-fn report_dropped_datagrams(status: &mut Status) {
-    let Some(dds) = &mut status.dds else { return };
-    let dropped = LazyCell::new(dropped_datagrams);
-    for topic in status.topics.iter().filter(|topic| topic.direction == "in" && topic.traffic.dropped > 0) {
-        let Some(trouble) = dds.troubles.get_mut(&topic.name) else { continue };
-        if *dropped > 0 {
-            *trouble += &format!(". The kernel has dropped {} datagrams at the bridge's sockets so far", *dropped);
-            let small_buffer = dds.caveats.iter().find(|caveat| caveat.contains("rmem_max"));
-            trouble.extend(small_buffer.map(|caveat| format!("; {caveat}")));
-        }
-    }
-}
-
-/// How many datagrams the kernel has dropped at the bridge's sockets, as it does when a receive buffer is full.
-fn dropped_datagrams() -> u64 {
-    let descriptors = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
-    let own: HashSet<PathBuf> = descriptors.flat_map(|entry| entry.path().read_link()).collect();
-    let own_drops = |line: &str| {
-        let [.., inode, _, _, drops] = Vec::from_iter(line.split_whitespace())[..] else { return None };
-        let is_own = own.contains(&PathBuf::from(format!("socket:[{inode}]")));
-        is_own.then_some(drops.parse::<u64>().ok()?)
-    };
-    shoal_rmw::procfs::read("/proc/self/net/udp").unwrap_or_default().lines().filter_map(own_drops).sum()
 }

@@ -143,7 +143,7 @@ impl GraphReader {
         // are found for each ROS participant that has an endpoint above.
         let announcers = [self.node.writers(announcement::TOPIC)?, self.node.readers(announcement::TOPIC)?];
         let announcers = announcers.iter().flatten().map(|found| found.guid).collect();
-        let mut announcements = self.announcements.lock().current(read_at, &announcers);
+        let mut announcements = self.announcements.lock().prune_and_list(read_at, &announcers);
         announcements.retain(|id, _| !is_own(*id));
         endpoints.retain(|(guid, _)| !is_deleted(guid, &announcements));
         Ok(Graph { read_at, announcements, endpoints })

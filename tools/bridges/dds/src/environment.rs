@@ -84,7 +84,7 @@ impl Environment {
     }
 
     /// If a variable keeps the bridge from discovering other computers: a sentence that explains that to the user.
-    pub(crate) fn obstacle(&self) -> Option<String> {
+    pub(crate) fn discovery_warning(&self) -> Option<String> {
         let peers = if self.static_peers.is_empty() { "" } else { " and ROS_STATIC_PEERS" };
         let effect = match self.range {
             _ if self.is_localhost_only => "ROS_LOCALHOST_ONLY=1 limits discovery to this computer".to_owned(),
@@ -98,21 +98,21 @@ impl Environment {
     }
 
     /// For the status of an unconnected bridge: a sentence for each setting that could keep peers from connecting.
-    pub(crate) fn conditions(&self) -> Vec<String> {
-        let mut conditions = Vec::new();
+    pub(crate) fn connection_hints(&self) -> Vec<String> {
+        let mut hints = Vec::new();
         if !self.discovery_server.is_empty() {
-            conditions.push(format!("with ROS_DISCOVERY_SERVER={}, peers need that server", self.discovery_server));
+            hints.push(format!("with ROS_DISCOVERY_SERVER={}, peers need that server", self.discovery_server));
         }
         if self.security_folder.is_some() {
-            conditions.push("with ROS_SECURITY_ENABLE=true, peers need keys of the same keystore".to_owned());
+            hints.push("with ROS_SECURITY_ENABLE=true, peers need keys of the same keystore".to_owned());
         }
         if self.has_cyclone_settings {
-            conditions.push("the bridge does not read CYCLONEDDS_URI: list its peers in ROS_STATIC_PEERS".to_owned());
+            hints.push("the bridge does not read CYCLONEDDS_URI: list its peers in ROS_STATIC_PEERS".to_owned());
         }
         if has_interface_list() {
-            conditions.push("an XML profile of Fast DDS limits the bridge to some network interfaces".to_owned());
+            hints.push("an XML profile of Fast DDS limits the bridge to some network interfaces".to_owned());
         }
-        conditions
+        hints
     }
 
     /// The warning for a user who has enabled SROS2: how much of it applies to the bridge.

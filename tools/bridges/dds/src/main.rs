@@ -28,6 +28,7 @@ cfg_if::cfg_if! {
         mod environment;
         mod error;
         mod events;
+        mod explanations;
         mod exports;
         mod failover;
         mod fast_dds;

@@ -286,7 +286,7 @@ impl Session {
         let _ = self.mirrors.participants.update_addresses();
     }
 
-    pub(crate) fn refusals(&self) -> impl Iterator<Item = &Refusal> {
+    pub(crate) fn refused_by_rules(&self) -> impl Iterator<Item = &Refusal> {
         self.exports.refused.iter().chain(&self.proxies.imports.refused)
     }
 

@@ -1,22 +1,32 @@
-//! Warns when a publisher behaves differently across the bridge than on plain DDS.
+//! The warnings for cases in which a topic behaves differently across the bridge than on plain DDS. `inward` and
+//! `outward` detect these cases. This file has the texts for the user, and limits how often each is repeated.
 
 use shoal_bridge_core::local::outbound::BACKLOG_WARNING;
 use shoal_bridge_core::losses::{self, RECENT};
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 
-/// Every node has a history with a lifespan on this topic, and an older log line does no harm.
+/// This topic never gets [`Warning::LongerLocalLifespan`]. Every node publishes it latched and with a lifespan, so old
+/// messages are normal there, and a log line that outlives its lifespan does no harm.
 pub(crate) const LOG_TOPIC: &str = "/rosout";
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Warning {
+    /// A message from DDS has used up part of its lifespan, but the proxy gives it a whole lifespan again.
     LongerLocalLifespan,
+    /// History that is republished for a late joiner may push unread messages out of another subscription's queue.
     HistoryInQueue,
+    /// A DDS writer seems to have restarted with the same GUID, so its new messages look like duplicates.
     UnnoticedRestart,
+    /// Fast DDS only counts the writers that have lost their liveliness, so the bridge cannot identify them.
     SharedLiveliness,
+    /// Fast DDS reports a writer's manual liveliness assertions only to a reader that has a lease duration.
     UnseenAssertions,
+    /// All subscriptions share a writer's proxy, so a reliable one can delay a best-effort one.
     DelayedBestEffort,
+    /// Messages that were queued in the bridge may have reached a volatile DDS reader that joined after them.
     BacklogForNewReader,
+    /// The opposite: queued messages may have been withheld from a DDS reader that joined before them.
     WithheldFromNewReader,
 }
 
@@ -63,7 +73,7 @@ impl Warning {
 pub(crate) struct Warnings(HashMap<Warning, Time>);
 
 impl Warnings {
-    /// Reports a warning in the log and for `shoal why`, unless the last report is still recent.
+    /// Reports a warning in the log and for `shoal why`, unless it was already reported within the time [`RECENT`].
     pub(crate) fn report(&mut self, now: Time, topic: &str, warning: Warning) {
         if !self.is_recent(now, warning) {
             self.0.insert(warning, now);

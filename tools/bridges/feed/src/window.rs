@@ -28,12 +28,15 @@ const MIN_QUEUEING: Duration = Duration::from_millis(100);
 /// A longer wait in queues always counts as congestion.
 const MAX_QUEUEING: Duration = Duration::from_millis(300);
 
-/// A frame counts as delayed by an outage if it takes longer than this time, plus two recent round trips, plus the time
-/// to transfer all bytes in flight at `BYTES_PER_SECOND`. A slower link works too: the receiver holds the long messages
-/// of such a frame, and publishes them when the sender confirms that they are not replaced.
+/// A frame that exceeds this timeout counts as delayed by an outage:
+///
+/// `(BASE_DELAY + 2 * round trip + bytes in flight / BYTES_PER_SECOND) * backoff`
+///
+/// The round trip is the shortest of the last three, and at most `MAX_ROUND_TRIP`. A slower link works too: the receiver
+/// keeps the long messages of a late frame, and publishes them once the sender confirms that no newer ones replace them.
 const BASE_DELAY: Duration = Duration::from_millis(500);
 const BYTES_PER_SECOND: f64 = 50_000.0;
-const MAX_USUAL_ROUND_TRIP: Duration = Duration::from_secs(1);
+const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// After this long without a frame, the measurements of a slow link are discarded.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,7 +50,8 @@ pub(crate) struct Sent {
     pub(crate) bytes: usize,
     /// The receiver may accept later frames even if this one is lost.
     pub(crate) may_be_lost: bool,
-    /// The frame is too long for a UDP datagram, or has the priority of long messages.
+    /// The frame exceeds the size limit of a UDP datagram, or some message of its feed has. After such a message, all
+    /// frames of the feed are sent with the priority for large data.
     pub(crate) is_long: bool,
 }
 
@@ -70,7 +74,7 @@ pub(crate) struct Window {
     long: usize,
     /// The last round trips.
     round_trips: [Duration; 3],
-    /// Multiplies the time that a frame may take. It doubles when the receiver finds a frame late.
+    /// Multiplies the timeout of a frame. It doubles when the receiver finds a frame late.
     backoff: u32,
     /// When the last frame arrived, or the sender last started the feed again.
     active: Time,
@@ -84,7 +88,7 @@ impl Sent {
 
 impl InFlight {
     /// Whether the frame has been on its way for longer than it would be without congestion.
-    fn has_queued(&self, now: Time, path: &Path) -> bool {
+    fn shows_congestion(&self, now: Time, path: &Path) -> bool {
         let idle = path.round_trip();
         // Long frames are paced by the gateway, so a smaller window would not shorten the link's current round trip.
         let unavoidable = if self.sent.is_long { idle.max(path.link.round_trip) } else { idle };
@@ -126,8 +130,8 @@ impl Window {
     pub(crate) fn has_room(&self, now: Time, path: &Path) -> bool {
         let has_only_datagrams = path.link.has_datagrams && self.may_skip() && !self.has_long_frames();
         // The window shrinks only at a receipt, so stop at once if a long frame shows that the link has become slow.
-        let is_queued = |oldest: &InFlight| oldest.sent.is_long && oldest.has_queued(now, path);
-        if self.frames.front().is_some_and(is_queued) {
+        let is_congested = |oldest: &InFlight| oldest.sent.is_long && oldest.shows_congestion(now, path);
+        if self.frames.front().is_some_and(is_congested) {
             return false;
         }
         self.bytes < self.size && (has_only_datagrams || !self.is_overdue(now, Duration::ZERO))
@@ -148,11 +152,11 @@ impl Window {
         self.long > 0
     }
 
-    /// How long a frame of this size may take on a working link.
+    /// The timeout for a new frame of this size: see [`BASE_DELAY`].
     pub(crate) fn longest_delay(&self, bytes: usize) -> Duration {
-        let usual = self.round_trips.into_iter().fold(MAX_USUAL_ROUND_TRIP, Duration::min);
-        (BASE_DELAY + 2 * usual + Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND))
-            * self.backoff
+        let round_trip = self.round_trips.into_iter().fold(MAX_ROUND_TRIP, Duration::min);
+        let transfer = Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND);
+        (BASE_DELAY + 2 * round_trip + transfer) * self.backoff
     }
 
     /// Discards the measurements of a slow link after a long pause.
@@ -191,10 +195,13 @@ impl Window {
         let Some(last) = last else { return traffic };
         let round_trip = now - last.at;
         self.active = now;
-        if last.bytes_in_flight == last.sent.cost() && last.bytes_in_flight < BATCH {
+        // Only a short frame that had no other frame ahead of it measures the round trip of the idle link.
+        let was_alone = last.bytes_in_flight == last.sent.cost();
+        if was_alone && last.bytes_in_flight < BATCH {
             path.record_round_trip(now, round_trip);
         }
         self.round_trips = [round_trip, self.round_trips[0], self.round_trips[1]];
+        // Undo one doubling of the timeout if messages have arrived in less than half of it.
         if traffic.messages > 0 && 2 * round_trip < last.overdue_at - last.at {
             self.backoff = self.backoff.div_ceil(2);
         }
@@ -203,12 +210,13 @@ impl Window {
     }
 
     fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, path: &Path) {
-        if !last.has_queued(now, path) {
+        if !last.shows_congestion(now, path) {
             // Grow only if at least half of the window is in use, and more slowly after the first congestion.
             let is_used = 2 * last.bytes_in_flight.max(self.bytes + arrived) >= self.size;
             let more = if self.shrunk.is_none() { arrived } else { arrived / 4 };
             self.size = MAX_WINDOW.min(self.size + if is_used { more } else { 0 });
         } else if self.shrunk.is_none_or(|shrunk| last.at > shrunk) && last.bytes_in_flight > MIN_WINDOW {
+            // Halve the window, at most once per round trip. Delays within the minimum window are ignored.
             self.size = MIN_WINDOW.max(self.size.min(last.bytes_in_flight) / 2);
             self.shrunk = Some(now);
         }

@@ -1,4 +1,7 @@
 //! `doctor --write-expectations`: measures a healthy robot, and generates a file with limits that it meets.
+//!
+//! The file expects only what should run after every start of the robot. That excludes *watchers*: viewers such as
+//! RViz, and tools such as a recorder.
 
 use super::check::MAX_PERIOD;
 use super::faults::faults;
@@ -104,6 +107,9 @@ impl Inventory {
         if readers.is_empty() || is_builtin(&name) || is_of_action(&name) {
             return;
         }
+        // With intra-process communication, rclcpp uses the middleware only while it sees a subscription elsewhere. If
+        // that is just a watcher's or a remote one, the topic may look silent without it. Passive subscriptions do not
+        // count, because they are hidden from the graph.
         let may_be_intra_process = others.iter().any(|other| !other.detail.is_passive())
             && readers.iter().all(|reader| reader.detail.ctx_id == publisher.detail.ctx_id);
         if may_be_intra_process {
@@ -116,19 +122,39 @@ impl Inventory {
     }
 }
 
-/// Watches the robot for this long, and returns the text of the file.
+/// What runs at the start and at the end of a measurement, and what was there all the time.
+struct Measurement {
+    first: Inventory,
+    last: Inventory,
+    nodes: BTreeSet<String>,
+    worst: BTreeMap<String, Worst>,
+}
+
+/// Watches the robot in the domain that `place` selects for this long, and returns the text of the file.
 pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
     let first = Inventory::of(place)?;
-    let mut nodes = first.nodes.clone();
-    let mut worst = BTreeMap::from_iter(first.topics.iter().map(|name| (name, Worst::new())));
     let mut meter = Meter::new(place, first.topics.iter().map(|name| (name.clone(), WINDOW)))?;
+    let measurement = measure(place, &mut meter, first, time)?;
+    let text = render(measurement, time.as_nanos() as u64);
+    validate(place, &mut meter, &text)?;
+    Ok(text)
+}
+
+fn measure(
+    place: &place::Options,
+    meter: &mut Meter,
+    first: Inventory,
+    time: Duration,
+) -> Result<Measurement, Problem> {
+    let mut nodes = first.nodes.clone();
+    let mut worst = BTreeMap::from_iter(first.topics.iter().map(|name| (name.clone(), Worst::new())));
     let start = Instant::now();
     while start.elapsed() < time {
         let Reading { nodes: running, topics, .. } = meter.read(place)?;
         nodes.retain(|node| running.contains(node));
-        worst.retain(|name, _| topics.contains_key(*name));
+        worst.retain(|name, _| topics.contains_key(name));
         for (name, worst) in &mut worst {
-            worst.add(&topics[*name], meter.elapsed());
+            worst.add(&topics[name], meter.elapsed());
         }
         meter.wait(MAX_PERIOD);
     }
@@ -137,7 +163,11 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     if nodes.is_empty() {
         return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
     }
-    let time = time.as_nanos() as u64;
+    Ok(Measurement { first, last, nodes, worst })
+}
+
+/// The text of the file for a measurement of `time` ns. What the file does not expect is listed in comments.
+fn render(Measurement { first, last, nodes, mut worst }: Measurement, time: u64) -> String {
     let mut text = format!("# Measured for {}. {ON_DEMAND}\nnodes = [\n", span(time));
     text.extend(nodes.iter().map(|node| format!("    {node:?},\n")));
     let changing = Vec::from_iter(first.nodes.union(&last.nodes).filter(|node| !nodes.contains(*node)).cloned());
@@ -158,7 +188,7 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     // Only steady topics get limits: no gap may exceed a third of the measurement.
     worst.retain(|_, worst| worst.gap <= time / 3);
     text.extend(worst.iter().map(|(name, worst)| table(name, worst, time / 3)));
-    let others = Vec::from_iter(first.topics.union(&last.topics).filter(|name| !worst.contains_key(name)));
+    let others = Vec::from_iter(first.topics.union(&last.topics).filter(|name| !worst.contains_key(*name)));
     if !others.is_empty() {
         text += "\n# These topics had no steady stream of messages through the middleware:\n";
         text.extend(others.iter().map(|name| format!("# [topics.{name:?}]\n")));
@@ -166,19 +196,26 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     for (name, reason) in &last.left_out_topics {
         text += &format!("\n# [topics.{name:?}]  # {reason}\n");
     }
+    text
+}
+
+/// Parses the generated file, and warns of each fault for which the robot would fail the check now.
+fn validate(place: &place::Options, meter: &mut Meter, text: &str) -> Result<(), Problem> {
     let reading = meter.read(place)?;
-    let expectations = Expectations::parse(&text).map_err(Problem::Usage)?;
+    let expectations = Expectations::parse(text).map_err(Problem::Usage)?;
     for fault in faults(&expectations, &meter.measure_host(), &reading).values() {
         log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
     }
-    Ok(text)
+    Ok(())
 }
 
 /// The TOML table for one topic. A transform with a gap over `steady` ns is not periodic, and gets no limit. Neither
 /// does an age over `steady`, which may grow without bound, as for a subscription that is read only on demand.
 fn table(name: &str, worst: &Worst, steady: u64) -> String {
     let limit = |ns: u64| {
-        let seconds = (ns as f64 / 1e8 * TIME_FACTOR).ceil().max(10.0 * MIN_SECONDS) / 10.0;
+        // Add the margin, and round up to a tenth of a second (1e8 ns).
+        let tenths = (ns as f64 / 1e8 * TIME_FACTOR).ceil();
+        let seconds = (tenths / 10.0).max(MIN_SECONDS);
         format!("{seconds}  # measured: {}\n", latency(ns))
     };
     let mut text = format!("\n[topics.{name:?}]\n");

@@ -242,7 +242,7 @@ impl Scheduler {
 
     /// How many scheduling points the thread may pass before it may be in a busy loop.
     pub fn fuel(&mut self, id: ThreadId) -> u32 {
-        self.load(id).fuel()
+        self.load(id).readings_until_check()
     }
 
     /// Makes the thread yield if it is in a busy loop, and returns whether it is.
@@ -328,7 +328,7 @@ impl Scheduler {
     pub fn share_load(&mut self, waker: ThreadId, woken: ThreadId) {
         let limit = *self.load(waker);
         let thread = self.thread(woken);
-        thread.load = if thread.earlier_load.work <= limit.work { thread.earlier_load } else { limit };
+        thread.load = if thread.earlier_load.readings <= limit.readings { thread.earlier_load } else { limit };
     }
 
     /// Lets the threads that wait for [`Awaited::Io`] or [`Awaited::Child`] try again.

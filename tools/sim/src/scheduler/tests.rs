@@ -1,4 +1,4 @@
-use super::load::{BUSY_WORK, MAX_PAUSE};
+use super::load::{BUSY_READINGS, MAX_PAUSE};
 use super::*;
 
 const ANY: u32 = u32::MAX;
@@ -84,18 +84,18 @@ fn a_busy_loop_lets_more_and_more_time_pass_until_it_sleeps() {
     });
     assert!(pauses.is_sorted() && pauses[0] < pauses[8] && pauses[8] == MAX_PAUSE, "{pauses:?}");
     scheduler.wait(thread, Awaited::Time, START + SECOND, START);
-    assert_eq!(u64::from(scheduler.fuel(thread)), BUSY_WORK);
+    assert_eq!(u64::from(scheduler.fuel(thread)), BUSY_READINGS);
 }
 
 #[test]
 fn a_loop_that_only_reads_a_clock_is_charged_little_at_first() {
     let mut load = Load::default();
     let mut charged_after = |readings| {
-        while load.work < readings {
-            load.count_readings(load.fuel(), false);
+        while load.readings < readings {
+            load.count_readings(load.readings_until_check(), false);
             load.next_pause();
         }
-        load.charged
+        load.total_clock_pause
     };
     assert!(charged_after(200_000) < SECOND / 2);
     assert!(charged_after(3_000_000) > 60 * SECOND);

@@ -100,9 +100,9 @@ fn report_undisturbed(trials: &mut Trials, undisturbed: Trial) -> Result<(String
 /// Describes a trial's delays in words, followed by the changed `order` and the source lines of the holds.
 fn conditions(trials: &mut Trials, trial: &Trial, order: &str) -> Result<String, Error> {
     let delays = &trial.plan.delays;
-    let sources = sources::describe(&stacks(trials, trial)?, delays.len());
-    let conditions = Vec::from_iter(delays.iter().map(|delay| sources.condition(delay))).join(", and ");
-    Ok(conditions + order + &sources.text)
+    let report = sources::describe(&stacks(trials, trial)?, delays.len());
+    let conditions = Vec::from_iter(delays.iter().map(|delay| report.describe_delay(delay))).join(", and ");
+    Ok(conditions + order + &report.text)
 }
 
 /// Repeats a trial to record its stacks. Returns none if the repetition ends differently, as they would mislead.

@@ -1,5 +1,6 @@
 //! Formats the recorded stacks for the report of `--shrink`: where each thread was held (switched or delayed), what the
-//! other threads ran meanwhile, and where the threads wait in a hang.
+//! other threads ran meanwhile, and where the threads wait in a hang. Each [`Stack`] has the name of its process
+//! (`who`), and says for which of these three purposes it was recorded (its [`Occasion`]).
 
 use super::symbols::{Line, Symbols};
 use crate::options::Delay;
@@ -16,15 +17,16 @@ const LINES_AFTER: u32 = 7;
 const MAX_OTHER_THREADS: usize = 3;
 const MAX_LINES_OF_OTHER_THREAD: usize = 7;
 
-pub struct Sources {
+/// The part of the report that shows where threads were held.
+pub struct StackReport {
     pub text: String,
-    /// The point of each hold, with its thread and its line.
+    /// For each hold: its preemption point, the number of the held thread, and the line at which it was held.
     holds: Vec<(Point, u32, Option<Line>)>,
 }
 
-impl Sources {
-    /// Describes an option in words.
-    pub fn condition(&self, Delay { pattern, hold }: &Delay) -> String {
+impl StackReport {
+    /// Describes a delay option in words, with the source line at which it held a thread if that is known.
+    pub fn describe_delay(&self, Delay { pattern, hold }: &Delay) -> String {
         let held = self.holds.iter().find(|(point, ..)| pattern.includes(point));
         let time =
             if *hold == Hold::Switch { String::new() } else { format!(" for {}", format_rounded(hold.length())) };
@@ -39,47 +41,60 @@ impl Sources {
 }
 
 /// Describes the last `count` holds of a run.
-pub fn describe(stacks: &[Stack], count: usize) -> Sources {
+pub fn describe(stacks: &[Stack], count: usize) -> StackReport {
     // Each part is the stack of a held thread, followed by the stacks of the threads that ran meanwhile.
     let mut parts: Vec<&[Stack]> = stacks.chunk_by(|_, next| matches!(next.occasion, Occasion::Meanwhile)).collect();
     parts.retain(|part| matches!(part[0].occasion, Occasion::Held(_)));
     parts.drain(..parts.len().saturating_sub(count));
     let mut symbols = Symbols::default();
-    let mut sources = Sources { text: String::new(), holds: Vec::new() };
+    let mut report = StackReport { text: String::new(), holds: Vec::new() };
     for part in parts {
         let [held @ Stack { occasion: Occasion::Held(event), .. }, others @ ..] = part else { continue };
         let mut lines = own_lines(&mut symbols, held);
         if lines.is_empty() && event.point.operation == Operation::At {
             lines = symbols.lines_without(&held.frames, Line::is_simulator_code);
         }
-        let innermost = lines.iter().find(|line| line.number > 0).or(lines.first());
-        sources.holds.push((event.point.clone(), held.thread, innermost.cloned()));
+        let innermost = lines.iter().find(|line| line.has_source_line()).or(lines.first());
+        report.holds.push((event.point.clone(), held.thread, innermost.cloned()));
         let time = Elapsed(event.time - event.delay);
-        sources.text +=
+        report.text +=
             &listed(&format!("thread {} of {} is held at {time}:", held.thread, event.point.who), &shortened(&lines));
-        sources.text.extend(innermost.map(context));
-
-        let mut by_thread = BTreeMap::<(u32, u32), (&Stack, Vec<Vec<Line>>)>::new();
-        for other in others.iter().filter(|other| (other.process, other.thread) != (held.process, held.thread)) {
-            let (latest, stacks) = by_thread.entry((other.process, other.thread)).or_insert((other, Vec::new()));
-            *latest = other;
-            stacks.push(own_lines(&mut symbols, other));
-        }
-        let excerpts = by_thread.values().map(|(other, stacks)| (Excerpt::of(stacks, &lines), other));
-        let mut excerpts = Vec::from_iter(excerpts.filter(|(excerpt, _)| !excerpt.lines.is_empty()));
-        excerpts.sort_by_key(|(excerpt, other)| (other.process != held.process, excerpt.distance));
-        for (excerpt, Stack { process, thread, who, .. }) in excerpts.into_iter().take(MAX_OTHER_THREADS) {
-            let another = if *process != held.process && *who == held.who { "another " } else { "" };
-            let heading = format!("meanwhile thread {thread} of {another}{who} runs, in this order:");
-            sources.text += &listed(&heading, &excerpt.lines);
-        }
+        report.text.extend(innermost.map(context));
+        report.text += &describe_other_threads(&mut symbols, held, &lines, others);
     }
-    sources
+    report
+}
+
+/// The stacks that one thread has recorded while another thread was held.
+struct OtherThread<'a> {
+    latest: &'a Stack,
+    stacks: Vec<Vec<Line>>,
+}
+
+/// Lists what the most relevant other threads ran during one hold. Threads of the held thread's process come first.
+fn describe_other_threads(symbols: &mut Symbols, held: &Stack, held_lines: &[Line], others: &[Stack]) -> String {
+    let mut threads = BTreeMap::new();
+    for other in others.iter().filter(|other| (other.process, other.thread) != (held.process, held.thread)) {
+        let id = (other.process, other.thread);
+        let thread = threads.entry(id).or_insert(OtherThread { latest: other, stacks: Vec::new() });
+        thread.latest = other;
+        thread.stacks.push(own_lines(symbols, other));
+    }
+    let excerpts = threads.values().map(|thread| (Excerpt::of(&thread.stacks, held_lines), thread.latest));
+    let mut excerpts = Vec::from_iter(excerpts.filter(|(excerpt, _)| !excerpt.lines.is_empty()));
+    excerpts.sort_by_key(|(excerpt, other)| (other.process != held.process, excerpt.distance));
+    let mut text = String::new();
+    for (excerpt, Stack { process, thread, who, .. }) in excerpts.into_iter().take(MAX_OTHER_THREADS) {
+        let another = if *process != held.process && *who == held.who { "another " } else { "" };
+        text += &listed(&format!("meanwhile thread {thread} of {another}{who} runs, in this order:"), &excerpt.lines);
+    }
+    text
 }
 
 /// Where the threads wait at the end of a run. Threads with the same stack are named together.
 pub fn describe_hang(stacks: &[Stack]) -> String {
     let mut symbols = Symbols::default();
+    // For each distinct stack: the name of the process, the lines, and the numbers of the threads.
     let mut waits: Vec<(&str, Vec<Line>, Vec<String>)> = Vec::new();
     for stack in stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::Hang)) {
         let lines = own_lines(&mut symbols, stack);
@@ -91,7 +106,7 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
             None => waits.push((&stack.who, lines, vec![stack.thread.to_string()])),
         }
     }
-    waits.sort_by_key(|(_, lines, _)| lines.iter().all(|line| line.number == 0));
+    waits.sort_by_key(|(_, lines, _)| !lines.iter().any(Line::has_source_line));
     let describe = |(who, lines, threads): &(&str, Vec<Line>, Vec<String>)| match &threads[..] {
         _ if lines.is_empty() => format!("\n  no stack was shown by these threads of {who}: {}", threads.join(", ")),
         [only] => listed(&format!("in the end, thread {only} of {who} waits in:"), &shortened(lines)),
@@ -104,9 +119,9 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
 fn own_lines(symbols: &mut Symbols, stack: &Stack) -> Vec<Line> {
     let mut lines = symbols.lines_without(&stack.frames, Line::is_system_code);
     lines.dedup();
-    if lines.iter().any(|line| line.number > 0) {
+    if lines.iter().any(Line::has_source_line) {
         let callers = lines.split_off(1);
-        lines.extend(callers.into_iter().filter(|line| line.number > 0));
+        lines.extend(callers.into_iter().filter(Line::has_source_line));
     }
     lines
 }
@@ -136,15 +151,15 @@ fn listed(heading: &str, lines: &[Line]) -> String {
 /// A few of the lines that a thread has run.
 struct Excerpt {
     lines: Vec<Line>,
-    /// The depth of the innermost frame of the held thread whose file this thread has run in. Lower is more relevant.
+    /// Which frame of the held thread is in the same file as `lines`, where 0 is the innermost. Lower is more relevant.
     distance: usize,
 }
 
 impl Excerpt {
-    /// Two threads that race usually meet in one file. So this shows the last lines in the innermost file of the `held`
-    /// stack in which the thread has run, or else its last lines in any file.
+    /// Two threads that race usually meet in one file. So this searches the `held` stack, from the inside out, for a
+    /// file that also occurs in `stacks`, and takes the last lines run there. Without such a file, any file counts.
     fn of(stacks: &[Vec<Line>], held: &[Line]) -> Self {
-        let in_file = |frame: &Line| visits(stacks, |line| frame.number > 0 && line.file == frame.file);
+        let in_file = |frame: &Line| visits(stacks, |line| frame.has_source_line() && line.file == frame.file);
         let related = held.iter().map(in_file).enumerate().find(|(_, lines)| !lines.is_empty());
         let (distance, mut lines) = related.unwrap_or_else(|| (held.len(), visits(stacks, |_| true)));
         lines.drain(..lines.len().saturating_sub(MAX_LINES_OF_OTHER_THREAD));

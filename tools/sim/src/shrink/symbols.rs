@@ -22,6 +22,10 @@ pub struct Line {
 }
 
 impl Line {
+    pub fn has_source_line(&self) -> bool {
+        self.number > 0
+    }
+
     pub fn file_name(&self) -> &str {
         self.file.rsplit('/').next().unwrap_or_default()
     }

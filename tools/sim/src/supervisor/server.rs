@@ -157,10 +157,10 @@ impl<'a> Server<'a> {
 
     fn report_busy_wait(&mut self, world: &mut World, id: ThreadId) {
         let load = world.scheduler.load(id);
-        if load.charged < BUSY_WAIT_THRESHOLD {
+        if load.total_clock_pause < BUSY_WAIT_THRESHOLD {
             return;
         }
-        let readings = load.work;
+        let readings = load.readings;
         let name = world.members.name_of(world.members.threads[&id].pid);
         if self.busy_waiters.insert(name.to_owned()) {
             world.run_log.print(format_args!(

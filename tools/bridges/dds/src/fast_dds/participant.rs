@@ -54,7 +54,7 @@ impl ParticipantFactory {
     }
 
     /// The guarantees that do not hold. They are known once a node was created.
-    pub(crate) fn caveats(&self) -> Vec<String> {
+    pub(crate) fn missing_guarantees(&self) -> Vec<String> {
         self.setup.get().map(Setup::caveats).unwrap_or_default()
     }
 

@@ -8,6 +8,13 @@
 //! joins later gets a [`PassiveMirror`], which asks for no history. That subscription gets its messages through an
 //! earlier mirror.
 //!
+//! A writer is *forwarded* if another bridge passes its messages on. If it is latched, its proxy keeps the history
+//! itself. Volatile mirrors receive no history, so a topic with such a mirror gets an extra latched DDS reader to fetch
+//! it, the *history reader*.
+//!
+//! Messages of a writer without a proxy are queued as *early*. That includes writers whose messages normally arrive
+//! through the Zenoh bridge: each copy from DDS stays queued until Zenoh has delivered it, so a failover leaves no gap.
+//!
 //! [`Inward`] is the main loop's side. To follow a message, start at [`Topic::receive`], which passes it to the
 //! [`Proxy`] of its writer. The other modules are parts of a proxy.
 
@@ -45,8 +52,8 @@ use topic::Topic;
 
 struct SubscriptionMirror {
     reader: DdsReader,
-    /// With the name in the domain.
-    endpoint: Endpoint,
+    /// Has the topic's name in the domain.
+    local: Endpoint,
     node: Arc<DdsNode>,
     dds_name: String,
 }
@@ -57,8 +64,8 @@ struct PassiveMirror {
     node: Arc<DdsNode>,
     /// The name in the domain.
     topic: String,
-    /// With the name on DDS.
-    endpoint: Endpoint,
+    /// Has the topic's name on DDS.
+    on_dds: Endpoint,
 }
 
 pub(crate) struct Inward {
@@ -107,17 +114,21 @@ impl Inward {
         if let Some(writer) = forwarded.filter(|_| !is_latched(&endpoint.qos)) {
             self.add_history_reader(topic, node, endpoint, &writer);
         }
-        let may_share = is_latched(&endpoint.qos) && self.can_share_mirror(topic, endpoint);
-        let has_history = may_share
-            && self.topics.get(topic).is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos));
-        if !has_history {
+        if !is_latched(&endpoint.qos) || !self.can_share_mirror(topic, endpoint) {
+            return self.add_mirror(gid, topic, node, endpoint);
+        }
+        // Try to publish the history again from the proxies. That succeeds if it is large, and they have all of it.
+        let has_republished = match self.topics.get(topic) {
+            Some(shared) => shared.lock().repeat_large_history(now, &endpoint.qos),
+            None => false,
+        };
+        if !has_republished {
             return self.add_mirror(gid, topic, node, endpoint);
         }
         // Best effort, because Cyclone DDS sends its history to each reliable reader of Fast DDS, even a volatile one.
         let qos = Qos { durability: Durability::Volatile, reliability: Reliability::BestEffort, ..endpoint.qos };
         let _reader = DdsReader::new(node, &Endpoint { qos, ..endpoint.clone() }, |_, _| {})?;
-        let passive =
-            PassiveMirror { _reader, node: node.clone(), topic: topic.to_owned(), endpoint: endpoint.clone() };
+        let passive = PassiveMirror { _reader, node: node.clone(), topic: topic.to_owned(), on_dds: endpoint.clone() };
         self.passive_mirrors.insert(gid, passive);
         Ok(())
     }
@@ -125,7 +136,7 @@ impl Inward {
     /// Whether a mirror exists that receives all that a mirror of this subscription would.
     fn can_share_mirror(&self, topic: &str, subscription: &Endpoint) -> bool {
         let wanted = Endpoint { name: topic.to_owned(), qos: reader_qos(subscription.qos), ..subscription.clone() };
-        self.mirrors.values().any(|mirror| mirror.endpoint == wanted)
+        self.mirrors.values().any(|mirror| mirror.local == wanted)
     }
 
     fn add_mirror(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
@@ -137,8 +148,8 @@ impl Inward {
             DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(now(), gid, info, message));
         let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
         let dds_name = endpoint.name.clone();
-        let endpoint = Endpoint { name: topic.to_owned(), ..endpoint };
-        self.mirrors.insert(gid, SubscriptionMirror { reader, endpoint, node: node.clone(), dds_name });
+        let local = Endpoint { name: topic.to_owned(), ..endpoint };
+        self.mirrors.insert(gid, SubscriptionMirror { reader, local, node: node.clone(), dds_name });
         Ok(())
     }
 
@@ -158,12 +169,11 @@ impl Inward {
 
     /// Adds the history reader on the node of a volatile subscription, if the topic has such a subscription.
     fn add_history_reader_if_needed(&mut self, topic: &str, writer: &Qos) {
-        let is_volatile =
-            |mirror: &&SubscriptionMirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
-        let Some(SubscriptionMirror { endpoint, node, dds_name, .. }) = self.mirrors.values().find(is_volatile) else {
+        let is_volatile = |mirror: &&SubscriptionMirror| mirror.local.name == topic && !is_latched(&mirror.local.qos);
+        let Some(SubscriptionMirror { local, node, dds_name, .. }) = self.mirrors.values().find(is_volatile) else {
             return;
         };
-        let (node, subscription) = (node.clone(), Endpoint { name: dds_name.clone(), ..endpoint.clone() });
+        let (node, subscription) = (node.clone(), Endpoint { name: dds_name.clone(), ..local.clone() });
         self.add_history_reader(topic, &node, &subscription, writer);
     }
 
@@ -172,8 +182,8 @@ impl Inward {
         let Some(history_reader) = self.mirrors.get(&history_reader_id(topic)) else { return };
         let writer = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
         let needs_it = |mirror: &SubscriptionMirror| {
-            mirror.endpoint.name == topic
-                && !is_latched(&mirror.endpoint.qos)
+            mirror.local.name == topic
+                && !is_latched(&mirror.local.qos)
                 && Arc::ptr_eq(&mirror.node, &history_reader.node)
         };
         if writer.is_none() || !self.mirrors.values().any(needs_it) {
@@ -189,12 +199,12 @@ impl Inward {
         // Destroy the reader only at the end, after other readers have taken over, so that no message is lost.
         let _removed = self.mirrors.remove(gid);
         // A passive mirror that depended on the removed one becomes a real mirror.
-        let is_orphan = |it: &PassiveMirror| it.topic == topic && !self.can_share_mirror(topic, &it.endpoint);
+        let is_orphan = |it: &PassiveMirror| it.topic == topic && !self.can_share_mirror(topic, &it.on_dds);
         let orphan = self.passive_mirrors.iter().find(|(_, passive)| is_orphan(passive)).map(|(gid, _)| *gid);
-        if let Some((successor, PassiveMirror { node, endpoint, .. })) =
+        if let Some((successor, PassiveMirror { node, on_dds, .. })) =
             orphan.and_then(|gid| self.passive_mirrors.remove_entry(&gid))
         {
-            if let Err(reason) = self.add_mirror(successor, topic, &node, &endpoint) {
+            if let Err(reason) = self.add_mirror(successor, topic, &node, &on_dds) {
                 log::warn!("a subscription of {topic:?} gets no more messages from DDS: {reason}");
             }
         }
@@ -202,7 +212,8 @@ impl Inward {
         self.review_history_reader(topic);
     }
 
-    /// `endpoint` has the name in the domain. `is_forwarded`: another bridge passes the messages on.
+    /// Creates the proxy of a writer. `endpoint` has the name in the domain. `deduplicator` recognizes the messages that
+    /// the Zenoh bridge also carries, if it could carry this writer.
     pub(crate) fn add_writer(
         &mut self,
         now: Time,
@@ -210,7 +221,7 @@ impl Inward {
         node: &Arc<Node>,
         endpoint: &Endpoint,
         is_forwarded: bool,
-        names: Option<MessageNames>,
+        deduplicator: Option<MessageNames>,
     ) -> Result<()> {
         let Endpoint { name, qos, .. } = endpoint;
         let max_age = Policy::of(&self.settings, name, None).max_age;
@@ -220,7 +231,7 @@ impl Inward {
             peer: peer_name(guid.participant()),
             max_age,
             is_forwarded,
-            names,
+            names: deduplicator,
         };
         let incarnation = Incarnation::new(guid, is_latched(qos), &self.checkpoint, now.0);
         let proxy = Proxy::new(node, endpoint, incarnation, settings)?;
@@ -255,12 +266,13 @@ impl Inward {
         }
     }
 
-    /// Drops the queued messages that Zenoh has delivered, and returns the writers for which Zenoh is overdue.
+    /// Drops the early messages that Zenoh has delivered, and returns the writers for which Zenoh is overdue. `keep`
+    /// gets the source timestamps of a writer's early messages, and removes the delivered ones.
     pub(crate) fn drop_delivered(&self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
         self.topics.values().flat_map(|topic| topic.lock().drop_delivered(now, &keep)).collect()
     }
 
-    /// Drops the messages that wait for the proxy of a writer.
+    /// Drops the early messages of a writer.
     pub(crate) fn discard_waiting(&mut self, writer: Guid, topic: &str) {
         self.change(topic, |topic| drop(topic.take_early(|early| early.info.writer == writer)));
     }
@@ -277,7 +289,7 @@ impl Inward {
     pub(crate) fn waiting_writers(&self, time: Time) -> Vec<(Guid, Endpoint)> {
         let waiting = self.topics.values().flat_map(|topic| topic.lock().waiting_writers(time));
         let describe =
-            |reader: &SubscriptionMirror, qos: Qos| Endpoint { kind: Kind::Publisher, qos, ..reader.endpoint.clone() };
+            |reader: &SubscriptionMirror, qos: Qos| Endpoint { kind: Kind::Publisher, qos, ..reader.local.clone() };
         waiting
             .filter_map(|(writer, (reader, qos))| Some((writer, describe(self.mirrors.get(&reader)?, qos))))
             .collect()
@@ -293,13 +305,11 @@ impl Inward {
         self.leases.poll(now, |(writer, name), lease| {
             let Some(topic) = self.topics.get(name) else { return };
             let Some(qos) = topic.lock().proxies.get(writer).map(|proxy| *proxy.qos()) else { return };
-            let has_lease = |SubscriptionMirror { endpoint, .. }: &&SubscriptionMirror| {
-                endpoint.name == *name
-                    && span(endpoint.qos.lease).is_some()
-                    && qos_compatible(&qos, &endpoint.qos).is_ok()
+            let has_lease = |SubscriptionMirror { local, .. }: &&SubscriptionMirror| {
+                local.name == *name && span(local.qos.lease).is_some() && qos_compatible(&qos, &local.qos).is_ok()
             };
             // Without a reader that has a lease, Fast DDS reports only whether the writer exists.
-            let shortest_lease = self.mirrors.values().filter(has_lease).min_by_key(|mirror| mirror.endpoint.qos.lease);
+            let shortest_lease = self.mirrors.values().filter(has_lease).min_by_key(|mirror| mirror.local.qos.lease);
             let counts = shortest_lease.map(|mirror| mirror.reader.writer_liveliness());
             let mut topic = topic.lock();
             let Some(proxy) = topic.proxies.get_mut(writer) else { return };
@@ -311,6 +321,7 @@ impl Inward {
             } else if counts.is_some_and(|counts| counts.alive > 0) {
                 proxy.report(now, Warning::SharedLiveliness);
             } else if counts.is_none() && !proxy.primary_readers.is_empty() {
+                // Some reader supplies this proxy with messages, but none has a lease.
                 proxy.report(now, Warning::UnseenAssertions);
             }
         })
