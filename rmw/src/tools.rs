@@ -4,7 +4,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | observe | [`Place`] finds a domain, [`Peers`] maps the memory of its contexts, and [`read_note`] reads their notes. [`is_lossless`] and the other rules give the answers that the nodes get |
+//! | observe | [`DomainLocation`] finds a domain, [`Peers`] maps the memory of its contexts, and [`read_note`] reads their notes. [`is_lossless`] and the other rules give the answers that the nodes get |
 //! | tap | [`Subscription::of_tap`](crate::Subscription::of_tap) reads publishers from their first message; [`JournalFile`] reads from disk |
 //! | represent the endpoints of another computer | a [`Relay`] reads and acknowledges for a subscription; [`AsProxy`] publishes for a publisher |
 //! | take part in a lock-step run | [`StepState`], [`SlowWait`] |
@@ -18,7 +18,7 @@ pub use crate::domain::matching::{
 pub use crate::domain::memory::peer_mappings::{PeerMemory, Peers};
 pub use crate::domain::neighbours;
 pub use crate::domain::notes::read_note;
-pub use crate::domain::place::{domain_id, Place};
+pub use crate::domain::place::{domain_id, DomainLocation};
 pub use crate::values::clock::wall_at;
 pub use crate::values::config::file::{configured_journals, configured_qos};
 pub use crate::values::config::qos::QosOverride;

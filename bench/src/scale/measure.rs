@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use indicatif::ProgressBar;
 use shoal_bench_harness::usage::{self, MemoryUsage};
 use shoal_registry::Observer;
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -214,7 +214,7 @@ impl Trial<'_> {
 
     /// Opens the nodes' domain for reading, if they use rmw_shoal.
     fn domain(&self) -> Option<Observer> {
-        let Place { root, access } = Place::from_environment().ok()?;
+        let DomainLocation { root, access } = DomainLocation::from_environment().ok()?;
         Observer::open(&root, access, &self.options.domain.to_string()).ok()
     }
 
@@ -222,7 +222,7 @@ impl Trial<'_> {
         if !self.setup.is_shoal() {
             return "/dev/shm".into();
         }
-        Place::from_environment().map_or_else(|_| "/dev/shm".into(), |place| place.root)
+        DomainLocation::from_environment().map_or_else(|_| "/dev/shm".into(), |place| place.root)
     }
 
     /// The latencies that the first `nodes` nodes have recorded.

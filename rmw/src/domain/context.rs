@@ -26,7 +26,9 @@ use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{ReclaimState, Reclaimer};
 use crate::domain::neighbours::{localhost, other_shm, Advertisement};
 use crate::domain::notes;
-use crate::domain::place::{domain_name, domain_of_journals, is_chosen_mount_point, private_prefix, Discovery, Place};
+use crate::domain::place::{
+    domain_name, domain_of_journals, is_chosen_mount_point, private_prefix, Discovery, DomainLocation,
+};
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::JournalScope;
@@ -106,7 +108,7 @@ impl Context {
         }
         adaptive_spin::read_environment()?;
         let config = Config::from_environment()?;
-        let Place { root, access } = Place::from_environment()?;
+        let DomainLocation { root, access } = DomainLocation::from_environment()?;
         let domain = domain_name(options.domain_id, options.discovery);
         let journal_scope = JournalScope { access, domain: domain_of_journals(options.domain_id, options.discovery) };
         let join = JoinOptions { root, access, domain, enclave: options.enclave };

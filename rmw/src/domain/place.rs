@@ -13,22 +13,22 @@ const DEFAULT_ROOT: &str = "/dev/shm";
 
 /// The settings of `SHOAL_DIR` and `SHOAL_GROUP`.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct DomainLocation {
     /// The directory of all domains.
     pub root: PathBuf,
     /// Who may join the domains.
     pub access: Access,
 }
 
-impl Place {
+impl DomainLocation {
     /// Reads the settings. `SHOAL_DIR` replaces `/dev/shm`. `SHOAL_GROUP`, a group's name or number, opens the domains
     /// to that group.
     ///
     /// # Errors
     /// `SHOAL_GROUP` names a group that does not exist.
-    pub fn from_environment() -> Result<Place> {
+    pub fn from_environment() -> Result<DomainLocation> {
         let root = chosen_root().unwrap_or_else(|| DEFAULT_ROOT.into());
-        Ok(Place { root, access: access_from_environment()? })
+        Ok(DomainLocation { root, access: access_from_environment()? })
     }
 }
 
@@ -144,7 +144,7 @@ mod tests {
     fn an_empty_shoal_dir_is_none() {
         shoal_test_support::isolated(|| {
             std::env::set_var("SHOAL_DIR", "");
-            assert!(is_default_root(&Place::from_environment().expect("no group is set").root));
+            assert!(is_default_root(&DomainLocation::from_environment().expect("no group is set").root));
         });
     }
 

@@ -4,13 +4,13 @@ use crate::common::*;
 use shoal_client::peek::Peek;
 use shoal_registry::{Kind, Observer, TakeCounts};
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_rmw::{Incoming, Subscription, SubscriptionOptions};
 use std::sync::Arc;
 
 /// The counts of the domain's only subscription.
 fn take_counts(domain: usize) -> TakeCounts {
-    let Place { root, access } = Place::from_environment().expect("a place");
+    let DomainLocation { root, access } = DomainLocation::from_environment().expect("a place");
     let observer = Observer::open(&root, access, &domain.to_string()).expect("somebody is there");
     let slots = observer.slots();
     let reader = slots.iter().find(|slot| slot.kind == Kind::Subscription).expect("a subscription");
@@ -53,7 +53,7 @@ fn what_a_filter_rejected_and_how_old_the_newest_samples_are_can_be_seen() {
     let options = SubscriptionOptions { filter: Some(Arc::new(Only(1))), ..SubscriptionOptions::default() };
     let reader = Subscription::new(&node, "/t", bytes_type(), depth(5), options).expect("a subscription");
     let publisher = publisher(&node, "/t", depth(5));
-    let Place { root, access } = Place::from_environment().expect("a place");
+    let DomainLocation { root, access } = DomainLocation::from_environment().expect("a place");
     let observer = Observer::open(&root, access, &domain.to_string()).expect("somebody is there");
     let slots = observer.slots();
     let of = |kind| slots.iter().find(|slot| slot.kind == kind).expect("an endpoint");

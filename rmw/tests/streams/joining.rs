@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_registry::{JoinOptions, Kind, Registration, Registry, SlotId};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_rmw::{History, Offered, Outcome, Publisher, Qos, Stream};
 
 const WINDOW: usize = 4;
@@ -30,7 +30,7 @@ struct Halfway {
 
 impl Halfway {
     fn new(domain: usize) -> Halfway {
-        let Place { root, access } = Place::from_environment().expect("a place");
+        let DomainLocation { root, access } = DomainLocation::from_environment().expect("a place");
         let options = JoinOptions { root, access, domain: domain.to_string(), enclave: "/".into() };
         let registry = Registry::join(&options).expect("the domain can be joined");
         let ty = bytes_type();

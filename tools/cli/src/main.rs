@@ -95,7 +95,7 @@ enum Command {
 fn explain_later(cli: &Cli, matches: &clap::ArgMatches) -> Option<waiting::DelayedExplanation> {
     let is_for_a_program = frames::has_client() || matches!(&cli.command, Command::Record(it) if it.say_closed);
     let awaited = waiting::Awaited::of_command(matches).filter(|_| !is_for_a_program)?;
-    awaited.explain_later(cli.place.place().ok()?, cli.place.domain()).ok()
+    awaited.explain_later(cli.place.location().ok()?, cli.place.domain()).ok()
 }
 
 fn main() -> std::process::ExitCode {

@@ -9,7 +9,7 @@ use shoal_registry::{ContextLife, ObserveError, Observer};
 use shoal_rmw::ignored;
 use shoal_rmw::ignored::HOW_TO_CONNECT;
 use shoal_rmw::tools::neighbours::neighbours;
-use shoal_rmw::tools::{domain_id, Place};
+use shoal_rmw::tools::{domain_id, DomainLocation};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -35,10 +35,10 @@ impl Options {
     }
 
     /// The directory of all domains, and the user or group that can join them (`SHOAL_GROUP`).
-    pub fn place(&self) -> Result<Place, Problem> {
-        let mut place = Place::from_environment()?;
-        place.root = self.dir.clone().unwrap_or(place.root);
-        Ok(place)
+    pub fn location(&self) -> Result<DomainLocation, Problem> {
+        let mut location = DomainLocation::from_environment()?;
+        location.root = self.dir.clone().unwrap_or(location.root);
+        Ok(location)
     }
 
     /// The ID of the domain, for a command that joins it. Also passes `--dir` on to the context that the command
@@ -54,7 +54,7 @@ impl Options {
     /// Opens the domain for reading, without joining it. If only another user has nodes with this domain ID, and this
     /// process may read them, opens that user's domain.
     pub fn observe(&self) -> Result<Observer, Problem> {
-        let Place { root, access } = self.place()?;
+        let DomainLocation { root, access } = self.location()?;
         let own = Observer::open(&root, access, self.domain());
         let is_empty = match &own {
             // Ignore our own context: `doctor --watch` may have joined before another user's nodes started.
@@ -75,9 +75,9 @@ impl Options {
 
     /// The sentences for a domain without nodes: where the nodes are, or else `nobody`.
     pub fn explain_empty_domain(&self, nobody: String) -> Result<Vec<String>, Problem> {
-        let place = self.place()?;
-        let host = Host::measure(&place, Duration::ZERO);
-        let found = isolation::of_empty_domain(&place, &host, self.domain());
+        let location = self.location()?;
+        let host = Host::measure(&location, Duration::ZERO);
+        let found = isolation::of_empty_domain(&location, &host, self.domain());
         if found.is_empty() {
             return Ok([vec![nobody], isolation::sentences(&network::problems(&host, self.domain()))].concat());
         }
@@ -86,12 +86,12 @@ impl Options {
 
     /// A sentence for each set of nodes that the user may expect in this domain, but that is isolated from it.
     fn isolated_nodes(&self) -> Result<Vec<String>, Problem> {
-        let place = self.place()?;
+        let location = self.location()?;
         let snapshot = self.observe().ok().map(|observer| Snapshot::take(&observer, self.domain()));
         let found = if snapshot.iter().flat_map(Snapshot::nodes).all(|node| Role::of_name(&node.name) == Role::Tool) {
-            isolation::of_empty_domain(&place, &Host::measure(&place, Duration::ZERO), self.domain())
+            isolation::of_empty_domain(&location, &Host::measure(&location, Duration::ZERO), self.domain())
         } else {
-            isolation::all(&place, self.domain())
+            isolation::all(&location, self.domain())
         };
         Ok(isolation::sentences(&found))
     }

@@ -9,7 +9,7 @@ use crate::problem::Problem;
 use crate::{mistakes, waiting};
 use shoal_bags::full_topic;
 use shoal_registry::{Detail, Kind, SlotId};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ impl Options {
     }
 
     /// Selects everything that one of the arguments matches. Fails if an argument matches nothing.
-    pub fn select(&self, snapshot: &Snapshot, place: &Place) -> Result<Selected, Problem> {
+    pub fn select(&self, snapshot: &Snapshot, location: &DomainLocation) -> Result<Selected, Problem> {
         let nodes = |is_wanted: &dyn Fn(&str) -> bool| {
             let slots: HashSet<_> =
                 snapshot.nodes().filter(|node| is_wanted(&full_name(node))).map(|it| it.slot).collect();
@@ -74,7 +74,7 @@ impl Options {
             found.push(("node in the namespace", name, details));
         }
         if let Some((what, name, _)) = found.iter().find(|(_, _, details)| details.is_empty()) {
-            return Err(not_found(snapshot, place, what, name));
+            return Err(not_found(snapshot, location, what, name));
         }
         let slots = found.iter().flat_map(|(_, _, details)| details).flat_map(|it| [Some(it.slot), it.node]);
         Ok(Selected((!found.is_empty()).then(|| slots.flatten().collect())))
@@ -107,15 +107,15 @@ fn with_peers<'a>(snapshot: &'a Snapshot, mut own: Vec<&'a Detail>) -> Vec<&'a D
     own
 }
 
-fn not_found(snapshot: &Snapshot, place: &Place, what: &str, name: &str) -> Problem {
+fn not_found(snapshot: &Snapshot, location: &DomainLocation, what: &str, name: &str) -> Problem {
     let name_of = |it: &Detail| if it.kind == Kind::Node { full_name(it) } else { it.name.clone() };
     let known: Vec<String> = snapshot.live.iter().map(name_of).collect();
     let advice = match closest(name, known.iter().map(String::as_str)) {
         Some((similar, _)) => format!("did you mean {similar}?"),
         None if [".svg", ".dot", ".json"].iter().any(|end| name.ends_with(end)) => mistakes::GRAPH.to_owned(),
         None => {
-            let host = Host::measure(place, Duration::ZERO);
-            let mut reasons = waiting::reasons(&Question::new(&host, &snapshot.domain, name, None), place);
+            let host = Host::measure(location, Duration::ZERO);
+            let mut reasons = waiting::reasons(&Question::new(&host, &snapshot.domain, name, None), location);
             reasons.retain(|reason| reason.cause != Cause::Nobody);
             [vec!["`shoal ls` lists all names".to_owned()], isolation::sentences(&reasons)].concat().join("\n")
         }

@@ -10,7 +10,7 @@ use crate::status_line::StatusLine;
 use clap::ArgMatches;
 use shoal_bags::full_topic;
 use shoal_registry::{Detail, Kind, Observer};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -58,21 +58,21 @@ impl Awaited {
         Some(Awaited::Names(subject, names.collect()))
     }
 
-    pub fn explain_later(self, place: Place, domain: &str) -> std::io::Result<DelayedExplanation> {
+    pub fn explain_later(self, location: DomainLocation, domain: &str) -> std::io::Result<DelayedExplanation> {
         let (skip_delay, delay_skipped) = channel();
         let domain = domain.to_owned();
         let thread = std::thread::Builder::new().name("waiting".into()).spawn(move || {
             if delay_skipped.recv_timeout(EXPLANATION_DELAY) != Err(RecvTimeoutError::Disconnected) {
-                self.explain(&place, &domain);
+                self.explain(&location, &domain);
             }
         })?;
         Ok(DelayedExplanation { skip_delay, thread })
     }
 
     /// Prints to the standard error why something is missing now, or nothing if all is there.
-    pub fn explain(&self, place: &Place, domain: &str) {
+    pub fn explain(&self, location: &DomainLocation, domain: &str) {
         let mut sentences = Vec::new();
-        for sentence in isolation::sentences(&self.findings(place, domain)) {
+        for sentence in isolation::sentences(&self.findings(location, domain)) {
             if !sentences.contains(&sentence) {
                 StatusLine::new().print(&plain(&sentence));
                 sentences.push(sentence);
@@ -80,26 +80,26 @@ impl Awaited {
         }
     }
 
-    fn findings(&self, place: &Place, domain: &str) -> Vec<Finding> {
+    fn findings(&self, location: &DomainLocation, domain: &str) -> Vec<Finding> {
         match self {
             Awaited::Message { topic, node } => {
-                let host = Host::measure(place, CLOCK_WINDOW);
+                let host = Host::measure(location, CLOCK_WINDOW);
                 let narrowed = Question::new(&host, domain, topic, Some(node));
                 let question = if narrowed.topic().is_some() { narrowed } else { Question { node: None, ..narrowed } };
                 // Drop the findings about this command's own QoS, which the user cannot change.
-                reasons(&question, place)
+                reasons(&question, location)
                     .into_iter()
                     .filter(|it| !matches!(it.cause, Cause::TooEarly | Cause::Unconfirmed))
                     .collect()
             }
-            Awaited::Names(subject, names) => missing_names(place, domain, *subject, names),
+            Awaited::Names(subject, names) => missing_names(location, domain, *subject, names),
         }
     }
 }
 
 /// The findings that explain a "No" or "Cannot tell" of `shoal why`.
-pub fn reasons(question: &Question<'_>, place: &Place) -> Vec<Finding> {
-    let answer = Answer::to(question, place);
+pub fn reasons(question: &Question<'_>, location: &DomainLocation) -> Vec<Finding> {
+    let answer = Answer::to(question, location);
     if matches!(answer.verdict, Verdict::No | Verdict::CannotTell) {
         answer.findings
     } else {
@@ -109,8 +109,8 @@ pub fn reasons(question: &Question<'_>, place: &Place) -> Vec<Finding> {
 
 /// The findings for the `names` that nothing provides. Scans the whole host only if a name is missing, because that is
 /// slow among a thousand processes.
-fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]) -> Vec<Finding> {
-    let Ok(observer) = Observer::open(&place.root, place.access, domain) else { return Vec::new() };
+fn missing_names(location: &DomainLocation, domain: &str, subject: Subject, names: &[String]) -> Vec<Finding> {
+    let Ok(observer) = Observer::open(&location.root, location.access, domain) else { return Vec::new() };
     let snapshot = Snapshot::take(&observer, domain);
     let departed = observer.departed();
     let ended = departed.iter().map(|left| &left.detail).chain(&snapshot.destroyed).chain(&snapshot.dead);
@@ -120,7 +120,7 @@ fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]
         if snapshot.nodes().any(|node| is_other_node(node) && Role::of_name(&node.name) != Role::Tool) {
             return Vec::new();
         }
-        return isolation::of_empty_domain(place, &Host::measure(place, Duration::ZERO), domain);
+        return isolation::of_empty_domain(location, &Host::measure(location, Duration::ZERO), domain);
     }
     let provides = |detail: &Detail, name: &str| match detail.kind {
         Kind::Node => full_name(detail) == name,
@@ -130,7 +130,7 @@ fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]
     if missing.is_empty() {
         return Vec::new();
     }
-    let host = Host::measure(place, Duration::ZERO);
+    let host = Host::measure(location, Duration::ZERO);
     let question = |name: &str| Question { subject, ..Question::new(&host, domain, name, None) };
-    missing.iter().flat_map(|name| reasons(&question(name), place)).collect()
+    missing.iter().flat_map(|name| reasons(&question(name), location)).collect()
 }

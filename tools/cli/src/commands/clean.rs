@@ -9,7 +9,7 @@ use crate::format::{bytes, count, folded, width};
 use crate::place;
 use crate::problem::Problem;
 use shoal_registry::{AbandonedDomain, ContextLife, ContextView, JoinOptions, ObserveError, Observer, Registry};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_shm::segment::DomainDir;
 use std::io::Write;
 use std::os::unix::fs::MetadataExt;
@@ -26,7 +26,7 @@ pub struct Options {
 }
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    let found = place.place()?;
+    let found = place.location()?;
     let domains = if options.all { names(&found)? } else { vec![place.domain().to_owned()] };
     let mut out = std::io::stdout().lock();
     let mut clean = true;
@@ -44,21 +44,20 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     Ok(())
 }
 
-pub fn names(place: &Place) -> Result<Vec<String>, Problem> {
-    match domain_names(place, place.access) {
+pub fn names(location: &DomainLocation) -> Result<Vec<String>, Problem> {
+    match domain_names(location, location.access) {
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
-        other => {
-            other.map_err(|source| Problem::Read { path: DomainDir::parent_of(&place.root, place.access), source })
-        }
+        other => other
+            .map_err(|source| Problem::Read { path: DomainDir::parent_of(&location.root, location.access), source }),
     }
 }
 
-fn clean_domain(place: &Place, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
-    if let Some(abandoned) = AbandonedDomain::find(&place.root, place.access, domain)? {
+fn clean_domain(location: &DomainLocation, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
+    if let Some(abandoned) = AbandonedDomain::find(&location.root, location.access, domain)? {
         return remove_abandoned(abandoned, domain, dry_run);
     }
-    match Observer::open(&place.root, place.access, domain) {
-        Ok(observer) => reap(place, &observer, domain, dry_run),
+    match Observer::open(&location.root, location.access, domain) {
+        Ok(observer) => reap(location, &observer, domain, dry_run),
         Err(ObserveError::Nobody { .. }) => Ok(Vec::new()),
         Err(other @ ObserveError::Version { .. }) => Ok(vec![format!("domain {domain}: not changed: {other}")]),
         Err(e) => Err(e.into()),
@@ -84,7 +83,7 @@ fn count_and_size(dir: &Path) -> (usize, u64) {
     entries.fold((0, 0), |(n, size), entry| (n + 1, size + entry.metadata().map_or(0, |m| m.blocks() * 512)))
 }
 
-fn reap(place: &Place, observer: &Observer, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
+fn reap(location: &DomainLocation, observer: &Observer, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
     let dead: Vec<ContextView> = dead(observer);
     if dead.is_empty() {
         return Ok(Vec::new());
@@ -92,7 +91,7 @@ fn reap(place: &Place, observer: &Observer, domain: &str, dry_run: bool) -> Resu
     if dry_run {
         return Ok(dead.iter().map(|c| format!("{} would be removed", context_label(domain, c))).collect());
     }
-    let Place { root, access } = place.clone();
+    let DomainLocation { root, access } = location.clone();
     let registry = Registry::join(&JoinOptions { root, access, domain: domain.to_owned(), enclave: "/".to_owned() })?;
     registry.sweep_now();
     let kept: Vec<u64> = self::dead(observer).iter().map(|c| c.id).collect();

@@ -90,7 +90,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     // A publisher that starts later keeps its first messages until this process has subscribed.
     let first_messages = FirstMessages::keep_for(&node, Some(&[&topic]))?;
     let mut echo = Echo { options, node, topic, first_messages, inputs: BTreeMap::new(), reported_losses: 0 };
-    let result = echo.run(awaited.explain_later(place.place()?, place.domain())?);
+    let result = echo.run(awaited.explain_later(place.location()?, place.domain())?);
     echo.report_losses();
     drop(echo);
     context.shutdown()?;

@@ -36,7 +36,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
             place.warn_of_isolated_nodes()?;
             let mut snapshot = Snapshot::take(&observer, place.domain());
             let mut copied = copies::on_average(&observer, &snapshot);
-            let selected = options.selection.select(&snapshot, &place.place()?)?;
+            let selected = options.selection.select(&snapshot, &place.location()?)?;
             if !selected.is_all() {
                 snapshot.retain(|detail| selected.has(detail));
                 copied.retain(|copied| snapshot.live.iter().any(|detail| detail.name == copied.topic));

@@ -4,7 +4,7 @@ use crate::diagnosis::observe::{domain_names, full_name, Snapshot};
 use crate::place;
 use crate::problem::Problem;
 use shoal_registry::Observer;
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_sim::{Host, Options};
 use std::path::Path;
 use std::process::ExitCode;
@@ -15,14 +15,14 @@ pub fn run(place: &place::Options, options: &Options) -> Result<ExitCode, Proble
     if place.domain() != "0" || std::env::var_os("ROS_DOMAIN_ID").is_some() {
         std::env::set_var("ROS_DOMAIN_ID", place.joinable()?.to_string());
     }
-    Ok(shoal_sim::run(options, &Host { domains: place.place()?.root, find_nodes }))
+    Ok(shoal_sim::run(options, &Host { domains: place.location()?.root, find_nodes }))
 }
 
 /// The running nodes of all domains in a directory, each with its PID.
 fn find_nodes(root: &Path) -> Vec<(String, u32)> {
-    let Ok(Place { access, .. }) = Place::from_environment() else { return Vec::new() };
+    let Ok(DomainLocation { access, .. }) = DomainLocation::from_environment() else { return Vec::new() };
     let mut nodes = Vec::new();
-    for domain in domain_names(&Place { root: root.into(), access }, access).unwrap_or_default() {
+    for domain in domain_names(&DomainLocation { root: root.into(), access }, access).unwrap_or_default() {
         let Ok(observer) = Observer::open(root, access, &domain) else { continue };
         let snapshot = Snapshot::take(&observer, &domain);
         nodes.extend(snapshot.nodes().filter_map(|node| {

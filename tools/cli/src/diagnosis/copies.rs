@@ -81,7 +81,7 @@ pub fn lately(domain: &Domain) -> Vec<Finding> {
         Some((end.sent().per_second, end.newest()?.size))
     };
     let advice = "use zero-copy subscriptions: see docs/guides/zero-copy.md";
-    let finding = |it: &Copied| note(it.sentence(), advice).cause(Cause::Copies).level(Level::Remark).on(&it.topic);
+    let finding = |it: &Copied| note(it.sentence(), advice).cause(Cause::Copies).level(Level::Remark).topic(&it.topic);
     find(domain.observer(), &domain.snapshot, sent).iter().map(finding).collect()
 }
 

@@ -1,5 +1,5 @@
 //! A problem that `doctor`, `why`, `top` or `graph` reports, with its cause and its fix. [`ok`], [`remark`], [`note`]
-//! or [`wrong`] creates it, and builders add the topic (`on`), the nodes (`of`) and the verdict (`means`).
+//! or [`wrong`] creates it, and builders set its topic, nodes, verdict and so on.
 
 use serde_json::{json, Value};
 use shoal_rmw::tools::QosOverride;
@@ -110,11 +110,12 @@ impl Finding {
         Finding { cause, ..self }
     }
 
-    pub fn on(self, name: &str) -> Finding {
+    /// Sets the name of the topic, or of the service, that the finding is about.
+    pub fn topic(self, name: &str) -> Finding {
         Finding { name: Some(name.to_owned()), ..self }
     }
 
-    pub fn of(self, nodes: impl IntoIterator<Item = String>) -> Finding {
+    pub fn nodes(self, nodes: impl IntoIterator<Item = String>) -> Finding {
         Finding { nodes: nodes.into_iter().collect(), ..self }
     }
 
@@ -126,7 +127,7 @@ impl Finding {
         Finding { level, ..self }
     }
 
-    pub fn means(self, verdict: Verdict) -> Finding {
+    pub fn verdict(self, verdict: Verdict) -> Finding {
         Finding { verdict, ..self }
     }
 
@@ -340,7 +341,7 @@ mod tests {
 
     #[test]
     fn findings_of_one_cause_about_one_name_or_node_are_one() {
-        let about = |name, node: &str| note(node, "").cause(Cause::Qos).on(name).of([node.to_owned()]);
+        let about = |name, node: &str| note(node, "").cause(Cause::Qos).topic(name).nodes([node.to_owned()]);
         let found = joined(vec![about("/a", "x"), ok("fine"), about("/b", "y"), about("/a", "z"), about("/c", "y")]);
         let texts: Vec<_> = found.iter().map(|finding| finding.what.as_str()).collect();
         assert_eq!(texts, ["x (1 more like this)", "fine", "y (1 more like this)"]);

@@ -58,7 +58,7 @@ pub fn violations(expectations: &Expectations, reading: &Reading, elapsed: u64) 
     let finding = |what: String, name: &str| wrong(what, format!("shoal why {name}")).cause(Cause::Expectation);
     let mut found = Violations::new();
     for node in expectations.nodes.difference(&reading.nodes) {
-        let missing = finding(format!("the node {node} does not run"), node).of([node.clone()]);
+        let missing = finding(format!("the node {node} does not run"), node).nodes([node.clone()]);
         found.insert((Part::Node, node.clone(), "nodes".into()), missing);
     }
     for (name, limits) in &expectations.topics {
@@ -67,7 +67,7 @@ pub fn violations(expectations: &Expectations, reading: &Reading, elapsed: u64) 
             None => vec![("topics", format!("no node publishes {name}"))],
         };
         for (key, what) in texts {
-            found.insert((Part::Topic, name.clone(), key.into()), finding(what, name).on(name));
+            found.insert((Part::Topic, name.clone(), key.into()), finding(what, name).topic(name));
         }
     }
     found
@@ -87,7 +87,7 @@ fn of_transforms<'a>(name: &str, limits: &'a Limits, topic: &TopicReading, elaps
 }
 
 fn of_topic(name: &str, limits: &Limits, topic: &TopicReading) -> Vec<(&'static str, String)> {
-    let TopicReading { flow, age, has_reader, may_be_bypassed, .. } = topic;
+    let TopicReading { flow, age, has_reader, may_be_intra_process, .. } = topic;
     let nanos = |limit: Option<Duration>| limit.map_or(u64::MAX, |limit| limit.as_nanos() as u64);
     let (max_gap, max_age) = (nanos(limits.max_gap), nanos(limits.max_age));
     let mut found = Vec::new();
@@ -99,7 +99,7 @@ fn of_topic(name: &str, limits: &Limits, topic: &TopicReading) -> Vec<(&'static 
     } else if let Some(min_rate) = limits.min_rate.filter(|min_rate| flow.best_rate < *min_rate) {
         found.push(("min-rate", format!("{name} has {} messages per second (min-rate: {min_rate})", rate(flow.rate))));
     }
-    if let (Some((_, what)), true) = (found.first_mut(), *may_be_bypassed) {
+    if let (Some((_, what)), true) = (found.first_mut(), *may_be_intra_process) {
         *what += ", not counting intra-process messages: all its subscriptions are in the process of its publisher";
     }
     if let Some((node, age)) = age.as_ref().filter(|(_, age)| *age > max_age) {

@@ -74,8 +74,8 @@ impl Inventory {
     fn of(place: &place::Options) -> Result<Inventory, Problem> {
         // Fails with the reason if the domain cannot be read.
         place.observe()?;
-        let host = Host::measure(&place.place()?, Duration::ZERO);
-        Ok(host.shown(place.domain()).map(Inventory::of_domain).unwrap_or_default())
+        let host = Host::measure(&place.location()?, Duration::ZERO);
+        Ok(host.preferred_domain(place.domain()).map(Inventory::of_domain).unwrap_or_default())
     }
 
     fn of_domain(domain: &Domain) -> Inventory {

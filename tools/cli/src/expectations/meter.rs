@@ -38,7 +38,7 @@ pub struct TopicReading {
     pub has_reader: bool,
     pub transforms: Gaps,
     /// All subscriptions are in the process of a publisher, so intra-process communication may hide the messages.
-    pub may_be_bypassed: bool,
+    pub may_be_intra_process: bool,
 }
 
 pub struct Meter {
@@ -86,7 +86,7 @@ impl Meter {
     /// Each topic comes with the time over which its rate is measured.
     pub fn new(place: &place::Options, topics: impl Iterator<Item = (String, Duration)>) -> Result<Meter, Problem> {
         let streams = topics.map(|(name, window)| (name, Stream::new(window.as_nanos() as u64))).collect();
-        let mut monitor = Monitor::new(&place.place()?);
+        let mut monitor = Monitor::new(&place.location()?);
         monitor.measure();
         let start = Deadline::now().nanos();
         Ok(Meter {
@@ -153,11 +153,13 @@ impl Meter {
             let stamp_age = self.stamp_ages.entry(name.clone()).or_default();
             *stamp_age = view.stamp_age(&publishers).unwrap_or(*stamp_age);
             let age = age.map(|(node, age)| (node, age.saturating_add(*stamp_age)));
-            let may_be_bypassed = publishers.iter().any(|publisher| view.snapshot.has_only_own_readers(publisher));
+            let may_be_intra_process = publishers.iter().any(|publisher| view.snapshot.has_only_own_readers(publisher));
             let seen = publishers.iter().filter_map(|publisher| seen.get(&publisher.slot));
             let transforms = self.transforms.entry(name.clone()).or_default().read(seen, self.start, now);
             let flow = stream.read(&senders, now);
-            reading.topics.insert(name.clone(), TopicReading { flow, age, has_reader, transforms, may_be_bypassed });
+            reading
+                .topics
+                .insert(name.clone(), TopicReading { flow, age, has_reader, transforms, may_be_intra_process });
         }
         self.queues = queues;
         Ok(reading)

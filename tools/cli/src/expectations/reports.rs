@@ -37,8 +37,8 @@ pub struct DoctorNode(Arc<Node>);
 
 impl DoctorNode {
     pub fn join(place: &place::Options) -> Result<DoctorNode, Problem> {
-        let host = Host::measure(&place.place()?, Duration::ZERO);
-        if let Some(domain) = host.shown(place.domain()).filter(|domain| !domain.is_ours) {
+        let host = Host::measure(&place.location()?, Duration::ZERO);
+        if let Some(domain) = host.preferred_domain(place.domain()).filter(|domain| !domain.is_ours) {
             return Err(Problem::Usage(format!(
                 "the nodes of domain {} belong to {}, so they would not see a node of this command: run it like them, \
                  or without --diagnostics and --save-black-box",

@@ -35,13 +35,13 @@ pub fn examine_overrides(domain: &Domain, overrides: &[QosOverride]) -> Vec<Find
             ok(format!("{name} is in effect at {}", count(endpoints.len(), "endpoint")))
         } else {
             note(format!("{name} is not in effect in {}", list(&unaffected)), "restart them with SHOAL_CONFIG set")
-                .of(unaffected)
+                .nodes(unaffected)
         }
     };
     overrides
         .iter()
         .zip(1..)
-        .map(|(table, number)| finding(number, table).cause(Cause::Config).on(&table.topic))
+        .map(|(table, number)| finding(number, table).cause(Cause::Config).topic(&table.topic))
         .collect()
 }
 

@@ -14,33 +14,33 @@ use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
 use shoal_registry::{AbandonedDomain, ContextLife, Kind, ObserveError};
 use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 
-pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
-    let mut findings = removed::all(place, host, selected);
+pub fn examine(location: &DomainLocation, host: &Host, selected: &str) -> Vec<Finding> {
+    let mut findings = removed::all(location, host, selected);
     let has_removed_files = findings.iter().any(|finding| finding.level == Level::Wrong);
     let others = host.unreadable.iter().filter(|(_, e)| !matches!(e, ObserveError::Removed { .. }));
     findings.extend(others.map(|(name, e)| unreadable(name, e, &host.processes)));
     findings.extend(
         host.domains.iter().filter(|domain| domain.is_in_use()).flat_map(|domain| of_running_domain(host, domain)),
     );
-    findings.extend(other_users(place));
-    findings.extend(isolation::services(place));
+    findings.extend(other_users(location));
+    findings.extend(isolation::services(location));
     findings.extend(host.other_shm.iter().copied().map(other_shm));
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
     if !is_used && !has_removed_files && host.unreadable.is_empty() {
         let what = "no node of this user is running on rmw_shoal";
         findings.push(ok(what).brief(what.into()));
     }
-    match names(place) {
-        Ok(names) => findings.extend(names.iter().filter_map(|name| abandoned(place, name))),
+    match names(location) {
+        Ok(names) => findings.extend(names.iter().filter_map(|name| abandoned(location, name))),
         Err(e) => findings.push(wrong(e.to_string(), "restore the owner and the mode that it had when it was created")),
     }
     findings
 }
 
 /// Nodes of other users are not a problem, but they may be the nodes that the user is looking for.
-fn other_users(place: &Place) -> Vec<Finding> {
+fn other_users(location: &DomainLocation) -> Vec<Finding> {
     let finding = |neighbour: &Neighbour| {
         let domains: Vec<_> = neighbour.domains.iter().map(u64::to_string).collect();
         let theirs = match neighbour.owner {
@@ -55,11 +55,11 @@ fn other_users(place: &Place) -> Vec<Finding> {
         );
         note(what, HOW_TO_SHARE_DOMAIN).cause(Cause::User)
     };
-    neighbours(&place.root, place.access).iter().map(finding).collect()
+    neighbours(&location.root, location.access).iter().map(finding).collect()
 }
 
-fn abandoned(place: &Place, name: &str) -> Option<Finding> {
-    let abandoned = AbandonedDomain::find(&place.root, place.access, name).ok()??;
+fn abandoned(location: &DomainLocation, name: &str) -> Option<Finding> {
+    let abandoned = AbandonedDomain::find(&location.root, location.access, name).ok()??;
     let what = format!("domain {name}: no process uses it, but {} still exists", abandoned.path().display());
     let advice = "nothing: the next node that starts there removes it. To do it now: shoal clean --all";
     Some(note(what, advice).level(Level::Remark))
@@ -105,7 +105,7 @@ fn never_published(topic: &Topic<'_>) -> Option<Finding> {
     }
     let nodes = distinct(topic.senders.iter().map(|sender| sender.node()));
     let what = format!("no message of {} was seen on {} yet", list(&nodes), topic.name);
-    let mut finding = remark(what).cause(Cause::Silent).on(topic.name).of(nodes);
+    let mut finding = remark(what).cause(Cause::Silent).topic(topic.name).nodes(nodes);
     finding.is_unseen = topic.senders.iter().any(|sender| topic.domain.snapshot.has_only_own_readers(sender.detail));
     Some(finding)
 }
@@ -125,7 +125,7 @@ fn leftovers(domain: &Domain) -> Option<Finding> {
 
 /// Checks the connections to nodes on other middlewares and computers, and reports missing ones. `selected` is the
 /// domain of this shell, which is examined even if it has no nodes.
-pub fn examine_connections(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
+pub fn examine_connections(location: &DomainLocation, host: &Host, selected: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
     for domain in
         host.domains.iter().filter(|domain| domain.is_ours && isolation::has_nodes(domain) && !domain.is_private())
@@ -134,10 +134,10 @@ pub fn examine_connections(place: &Place, host: &Host, selected: &str) -> Vec<Fi
         findings.extend(network::other_computers(host, &domain.name));
         findings.extend(network::limited_nodes(domain));
     }
-    if !host.shown(selected).is_some_and(isolation::has_nodes) {
+    if !host.preferred_domain(selected).is_some_and(isolation::has_nodes) {
         findings.extend(isolation::other_middleware(host, selected));
         findings.extend(isolation::other_domains(host, selected));
-        findings.extend(isolation::other_directory(place, host, selected));
+        findings.extend(isolation::other_directory(location, host, selected));
         findings.extend(network::problems(host, selected));
     }
     findings

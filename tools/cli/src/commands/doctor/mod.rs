@@ -62,7 +62,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
 }
 
 fn examine(place: &place::Options) -> Result<Vec<Finding>, Problem> {
-    let found = place.place()?;
+    let found = place.location()?;
     let host = Host::measure(&found, WINDOW);
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
     let mut findings: Vec<Finding> = full(&found.root, &host).into_iter().collect();

@@ -102,8 +102,8 @@ mod tests {
 
     #[test]
     fn a_short_report_has_the_problems_and_one_line_for_the_rest() {
-        let idle = remark("c").cause(Cause::Silent).on("/goal");
-        let findings = [wrong("a", ""), wrong("b", "").on("/scan"), idle, ok("d").brief("3 nodes".into()), ok("e")];
+        let idle = remark("c").cause(Cause::Silent).topic("/goal");
+        let findings = [wrong("a", ""), wrong("b", "").topic("/scan"), idle, ok("d").brief("3 nodes".into()), ok("e")];
         let rest = "ok     no other problem was found; 3 nodes. No message yet: /goal. -v lists 2 checks and 1 remark";
         assert_eq!(
             short(&findings, 200),

@@ -58,12 +58,12 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     // A domain that does not exist is an error, because an empty drawing is of no use.
     place.observe()?;
     // The Graphviz text has no rates, so it needs no time to measure.
-    let host = Host::measure(&place.place()?, if options.format.dot { Duration::ZERO } else { options.interval });
-    let Some(domain) = host.shown(place.domain()) else {
-        let path = place.place()?.root.join(place.domain());
+    let host = Host::measure(&place.location()?, if options.format.dot { Duration::ZERO } else { options.interval });
+    let Some(domain) = host.preferred_domain(place.domain()) else {
+        let path = place.location()?.root.join(place.domain());
         return Err(ObserveError::Nobody { path }.into());
     };
-    let mut traffic = Traffic::of(&host, domain, &options.selection.select(&domain.snapshot, &place.place()?)?);
+    let mut traffic = Traffic::of(&host, domain, &options.selection.select(&domain.snapshot, &place.location()?)?);
     let keeps_services = options.all || options.format.json || options.selection.has_names();
     let unused_services = if keeps_services { 0 } else { remove_unused_services(&mut traffic, domain) };
     let picture = Picture { unused_services, ..Picture::of(&traffic, options.all) };

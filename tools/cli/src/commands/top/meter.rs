@@ -24,12 +24,12 @@ pub struct Meter<'a> {
 
 impl Meter<'_> {
     pub fn new(place: &place::Options) -> Result<Meter<'_>, Problem> {
-        Ok(Meter { monitor: Monitor::new(&place.place()?), place })
+        Ok(Meter { monitor: Monitor::new(&place.location()?), place })
     }
 
     pub fn measure(&mut self) -> Result<Reading, Problem> {
         let host = self.monitor.measure();
-        match host.shown(self.place.domain()) {
+        match host.preferred_domain(self.place.domain()) {
             Some(domain) if domain.has_rates() => {
                 Ok(Reading::Traffic(Box::new(Traffic::of(&host, domain, &Selected::default()))))
             }

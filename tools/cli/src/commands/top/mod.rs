@@ -79,7 +79,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
                 place.warn_of_isolated_nodes()?;
                 if !view.filter.is_empty() && !has_name_with(&traffic, &view.filter) {
                     let awaited = Awaited::Names(Subject::Any, vec![full_topic(&view.filter)]);
-                    awaited.explain(&place.place()?, place.domain());
+                    awaited.explain(&place.location()?, place.domain());
                 }
                 break page::printout(&traffic, &view, crate::format::width());
             }

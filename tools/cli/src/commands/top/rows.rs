@@ -86,12 +86,12 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
 
 /// Formats the median time of the slowest callback. A time that is only an upper bound is used if no exact one exists.
 fn slowest(callbacks: impl Iterator<Item = Durations>) -> String {
-    let slowest = callbacks.max_by_key(|callback| (callback.is_exact, callback.median));
-    slowest.map(|callback| bounded(latency(callback.median), callback.is_exact)).unwrap_or_default()
+    let slowest = callbacks.max_by_key(|callback| (callback.has_exact_time, callback.median));
+    slowest.map(|callback| bounded(latency(callback.median), callback.has_exact_time)).unwrap_or_default()
 }
 
-fn bounded(value: String, is_exact: bool) -> String {
-    format!("{}{value}", if is_exact { "" } else { "<" })
+fn bounded(value: String, has_exact_time: bool) -> String {
+    format!("{}{value}", if has_exact_time { "" } else { "<" })
 }
 
 fn signed_latency(ns: i64) -> String {
@@ -196,8 +196,9 @@ fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (cra
             of_process(process.cpu_percent.map(|cpu| format!("{}%", number(cpu))).unwrap_or_default()),
             node.and_then(|node| node.age).map(latency).unwrap_or_default(),
             slowest(node.iter().flat_map(|node| node.callbacks.iter().copied())),
-            load.map(|load| bounded(format!("{}%", number(load.busy)), load.is_exact)).unwrap_or_default(),
-            load.map(|load| bounded(format!("{}%", number(load.unattributed)), load.is_exact)).unwrap_or_default(),
+            load.map(|load| bounded(format!("{}%", number(load.busy)), load.has_exact_time)).unwrap_or_default(),
+            load.map(|load| bounded(format!("{}%", number(load.unattributed)), load.has_exact_time))
+                .unwrap_or_default(),
         ];
         table.row(row);
         tones.push(if node.is_some_and(|node| node.has_problem) {

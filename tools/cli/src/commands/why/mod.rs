@@ -41,7 +41,7 @@ pub struct Options {
 }
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    let location = place.place()?;
+    let location = place.location()?;
     let host = Host::measure(&location, WINDOW);
     let question = Question::new(&host, place.domain(), &options.name, options.node.as_deref());
     let node = NodeReport::of(&question);

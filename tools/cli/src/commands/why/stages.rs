@@ -51,7 +51,7 @@ fn message_rows(topic: &Topic<'_>, pairing: &Pairing<'_>) -> Vec<(&'static str, 
     if topic.senders.iter().any(|sender| sender.is_remote()) {
         published += ", not counting what a bridge has not brought";
         age = age.map(|age| format!("at least {age}; the time on the network may be missing"));
-    } else if per_second == 0.0 && reader.may_be_bypassed() {
+    } else if per_second == 0.0 && reader.may_be_intra_process() {
         published += ", not counting intra-process messages";
     }
     let mut taken = format!("{}, {}/s", stages.total.taken, rate(pairing.taken_per_second()));
@@ -102,7 +102,7 @@ fn handled(reader: Endpoint<'_>) -> String {
 /// For example, `20 ms, at most 31 ms`.
 pub fn callback_time(time: Durations) -> String {
     let (median, longest) = (latency(time.median), latency(time.longest));
-    if !time.is_exact {
+    if !time.has_exact_time {
         format!("at most {median}: this executor does not show when a callback ends")
     } else if median == longest {
         median
@@ -118,7 +118,7 @@ pub fn thread_load(subject: &str, load: &Load) -> String {
         return format!("{subject}{id} waits for a CPU for longer than it runs");
     }
     let (busy, other) = (number(load.busy), number(load.unattributed));
-    let bound = if load.is_exact { "" } else { "at most " };
+    let bound = if load.has_exact_time { "" } else { "at most " };
     format!("{subject}{id} is {bound}{busy} % busy, {other} % with timers and other work that takes no message")
 }
 

@@ -1,7 +1,7 @@
 //! The verdict on one topic, service, action or node: whether its messages arrive, the reason, and the fix.
 //!
 //! A [`Question`] resolves the name that the user has given. Start at [`Answer::to`], which collects findings. Each
-//! finding implies a verdict (`Finding::means`), and the worst one decides. "Yes" also needs evidence, that is,
+//! finding implies a verdict (`Finding::verdict`), and the worst one decides. "Yes" also needs evidence, that is,
 //! messages that were seen to arrive. The `with_*` methods then add context.
 
 mod question;
@@ -23,7 +23,7 @@ use super::space::full;
 use super::stages::LATE;
 use crate::format::{count, distinct, latency, list, plural_noun, rate, span};
 use serde_json::{json, Value};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 
 pub struct Answer {
     pub verdict: Verdict,
@@ -34,11 +34,11 @@ pub struct Answer {
 
 impl Answer {
     /// The answer for a topic, service or action.
-    pub fn to(question: &Question<'_>, place: &Place) -> Answer {
-        let mut findings: Vec<Finding> = full(&place.root, question.host).into_iter().collect();
+    pub fn to(question: &Question<'_>, location: &DomainLocation) -> Answer {
+        let mut findings: Vec<Finding> = full(&location.root, question.host).into_iter().collect();
         let Some(topic) = question.topic() else {
             findings.insert(0, unknown_name::finding(question));
-            return Answer::of(findings, false).with_possible_reasons(question, place);
+            return Answer::of(findings, false).with_possible_reasons(question, location);
         };
         let other_parts = action::findings(&topic, question.node.as_deref());
         let is_broken = !findings.is_empty() || other_parts.iter().any(|part| action::breaks(&topic, part));
@@ -47,7 +47,7 @@ impl Answer {
         // publisher is silent now.
         let has_taken = topic.readers.iter().any(|reader| reader.received().since_start.taken > 0);
         let quota_verdict = if has_taken { Verdict::Partly } else { Verdict::No };
-        findings.extend(quotas(topic.domain, topic.name).into_iter().map(|finding| finding.means(quota_verdict)));
+        findings.extend(quotas(topic.domain, topic.name).into_iter().map(|finding| finding.verdict(quota_verdict)));
         findings.extend(topic_findings(&topic, true));
         findings.extend(other_parts);
         findings.extend(reported_problems(&topic));
@@ -67,14 +67,20 @@ impl Answer {
         } else {
             Answer::of(findings, has_evidence)
         };
-        answer.with_upstream(&topic).with_possible_reasons(question, place)
+        answer.with_upstream(&topic).with_possible_reasons(question, location)
     }
 
     /// The answer for a node: whether something is wrong on one of `topics`, which are narrowed to that node.
-    pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>], host: &Host, place: &Place) -> Answer {
+    pub fn about(
+        node: Endpoint<'_>,
+        name: &str,
+        topics: &[Topic<'_>],
+        host: &Host,
+        location: &DomainLocation,
+    ) -> Answer {
         let domain = node.domain;
         let is_node = |other: &str| other == name;
-        let mut findings: Vec<Finding> = full(&place.root, host).into_iter().collect();
+        let mut findings: Vec<Finding> = full(&location.root, host).into_iter().collect();
         findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         let mut own = joined(topics.iter().flat_map(|topic| topic_findings(topic, false)).collect());
@@ -88,7 +94,7 @@ impl Answer {
         let is_blamed = |it: &Finding| matches!(it.cause, Cause::SlowReader | Cause::Late | Cause::Stuck);
         let of_neighbours = domain_findings(host, domain, is_read_by_neighbour).into_iter();
         own.extend(of_neighbours.filter(|finding| is_blamed(finding) && finding.nodes.iter().any(|it| is_node(it))));
-        own.extend(node_state::inactive(domain, is_node).map(|inactive| inactive.means(Verdict::CannotTell)));
+        own.extend(node_state::inactive(domain, is_node).map(|inactive| inactive.verdict(Verdict::CannotTell)));
         own.extend(ended::restarts(domain, is_node));
         own.extend(duplicates::duplicate_names(domain, is_node));
         let outputs = || {
@@ -111,11 +117,11 @@ impl Answer {
             // A healthy node may have unused inputs and outputs, so only a definite fault can lead to "No".
             let verdict = if finding.level == Level::Wrong { Verdict::No } else { Verdict::CannotTell };
             let verdict = verdict.min(finding.verdict);
-            add_unique(&mut findings, finding.means(verdict));
+            add_unique(&mut findings, finding.verdict(verdict));
         }
         if !is_working && findings.iter().all(|finding| finding.verdict < Verdict::CannotTell) {
             let what = format!("the node {name} runs, but no message or call of it was seen to arrive");
-            findings.push(remark(what).cause(Cause::Unconfirmed).means(Verdict::CannotTell).of([name.to_owned()]));
+            findings.push(remark(what).cause(Cause::Unconfirmed).verdict(Verdict::CannotTell).nodes([name.to_owned()]));
         }
         if findings.is_empty() {
             let text = format!("the node {name} runs, and nothing is wrong with its topics and services");
@@ -172,7 +178,7 @@ impl Answer {
     /// If a finding says that an endpoint is missing, adds where it could be. The likeliest reasons are inserted before
     /// that finding: a bridge blocks the name, or nodes have another `/dev/shm` or are systemd services. The rest is
     /// appended. Answers without a missing endpoint get only the notes on bridges.
-    fn with_possible_reasons(mut self, question: &Question<'_>, place: &Place) -> Answer {
+    fn with_possible_reasons(mut self, question: &Question<'_>, location: &DomainLocation) -> Answer {
         let (host, domain_id) = (question.host, question.domain_id);
         if self.findings.first().is_some_and(|finding| matches!(finding.cause, Cause::Ended | Cause::OnlyViewed)) {
             // A node may have been started in a shell without RMW_IMPLEMENTATION.
@@ -188,10 +194,10 @@ impl Answer {
         };
         let number = domain_id.parse().ok().filter(|number| host.other_shm.contains(number));
         let verdict = self.findings[at].verdict;
-        let elsewhere = number.map(other_shm).into_iter().chain(isolation::services(place));
-        let reasons = bridges.chain(elsewhere.map(|reason| reason.on(&question.name)));
+        let elsewhere = number.map(other_shm).into_iter().chain(isolation::services(location));
+        let reasons = bridges.chain(elsewhere.map(|reason| reason.topic(&question.name)));
         let level = self.findings[at].level.min(Level::Note);
-        self.findings.splice(at..at, reasons.map(|reason| reason.level(level).means(verdict)));
+        self.findings.splice(at..at, reasons.map(|reason| reason.level(level).verdict(verdict)));
         if at == 0 {
             self.text = self.findings[0].what.clone();
         }
@@ -207,7 +213,7 @@ impl Answer {
             Some(domain) => self.findings.extend(node_state::inactive(domain, |_| true)),
             None => {
                 self.findings.extend(isolation::other_domains(host, domain_id));
-                self.findings.extend(isolation::other_directory(place, host, domain_id));
+                self.findings.extend(isolation::other_directory(location, host, domain_id));
             }
         }
         self.findings.extend(no_bridge);
@@ -266,14 +272,14 @@ fn unused(topic: &Topic<'_>) -> Finding {
         }
         _ => format!("nothing was seen to arrive on {}", topic.name),
     };
-    remark(what).cause(Cause::Unconfirmed).means(Verdict::CannotTell).on(topic.name).of(nodes)
+    remark(what).cause(Cause::Unconfirmed).verdict(Verdict::CannotTell).topic(topic.name).nodes(nodes)
 }
 
 /// The finding for messages that arrive from a publisher whose counts are not known here.
 fn from_remote(topic: &Topic<'_>) -> Option<Finding> {
     let remote = topic.senders.iter().find(|sender| topic.kind == TopicKind::Topic && sender.is_remote())?.node();
     let what = format!("{}. {remote} is remote, and a bridge cannot count every loss", success_text(topic));
-    Some(remark(what).cause(Cause::Unconfirmed).on(topic.name).of([remote]))
+    Some(remark(what).cause(Cause::Unconfirmed).topic(topic.name).nodes([remote]))
 }
 
 fn success_text(topic: &Topic<'_>) -> String {
@@ -331,7 +337,7 @@ mod tests {
 
     #[test]
     fn a_cause_that_stops_messages_comes_before_one_that_lets_them_arrive() {
-        let stamp = wrong("a stamp", "").cause(Cause::Clock).means(Verdict::YesBut);
+        let stamp = wrong("a stamp", "").cause(Cause::Clock).verdict(Verdict::YesBut);
         let answer = Answer::of(vec![stamp, wrong("no match", "").cause(Cause::Qos)], false);
         assert_eq!((answer.verdict, answer.text.as_str()), (Verdict::No, "no match"));
         assert_eq!(answer.more()[0].cause, Cause::Clock);

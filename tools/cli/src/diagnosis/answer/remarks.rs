@@ -36,11 +36,11 @@ pub fn of(topic: &Topic<'_>) -> Vec<Finding> {
 }
 
 fn about(end: Endpoint<'_>, cause: Cause, finding: Finding) -> Option<Finding> {
-    Some(finding.cause(cause).on(&end.detail.name).of([end.node()]))
+    Some(finding.cause(cause).topic(&end.detail.name).nodes([end.node()]))
 }
 
 fn slow_service(service: Endpoint<'_>) -> Option<Finding> {
-    let time = service.callback().filter(|it| it.is_exact && it.median >= STALE)?.median;
+    let time = service.callback().filter(|it| it.has_exact_time && it.median >= STALE)?.median;
     let what =
         format!("{} answers on {}, but its callback takes {}", service.node(), service.detail.name, latency(time));
     about(service, Cause::Late, remark(what))
@@ -56,7 +56,8 @@ fn fits_rate(sender: Endpoint<'_>, period: u64) -> bool {
 /// timing is not exact, a loop that sleeps looks the same, so high CPU usage has to confirm it.
 fn overrun(sender: Endpoint<'_>) -> Option<Finding> {
     let is_computing = sender.cpu_percent().is_some_and(|percent| percent > 90.0);
-    let round = sender.timing()?.round_without_wait(sender.timeline_id()).filter(|it| it.is_exact || is_computing)?;
+    let round =
+        sender.timing()?.round_without_wait(sender.timeline_id()).filter(|it| it.has_exact_time || is_computing)?;
     if !fits_rate(sender, round.median) {
         return None;
     }
@@ -116,7 +117,7 @@ fn slow_input(topic: &Topic<'_>, hop: &Hop<'_>) -> Vec<Finding> {
     let findings = input.reader_findings(&input.pairing(hop.input), false).into_iter();
     findings
         .filter(|it| matches!(it.cause, Cause::SlowReader | Cause::Late))
-        .map(|it| it.means(Verdict::YesBut))
+        .map(|it| it.verdict(Verdict::YesBut))
         .collect()
 }
 
@@ -174,5 +175,5 @@ fn several_streams(topic: &Topic<'_>) -> Option<Finding> {
         return None;
     }
     let what = format!("{} publish on {} at the same time, so their messages alternate", list(&nodes), topic.name);
-    Some(remark(what).cause(Cause::Rivals).on(topic.name).of(nodes))
+    Some(remark(what).cause(Cause::Rivals).topic(topic.name).nodes(nodes))
 }

@@ -23,7 +23,7 @@ pub fn finding(question: &Question<'_>) -> Finding {
         found = found.or_else(|| ended_node(question, name)).or_else(|| node_elsewhere(question, name));
     }
     let found = found.or_else(|| misspelt(question)).or_else(|| hidden(question));
-    found.unwrap_or_else(|| nobody(question)).on(&question.name).means(Verdict::No)
+    found.unwrap_or_else(|| nobody(question)).topic(&question.name).verdict(Verdict::No)
 }
 
 fn unreadable_domain(question: &Question<'_>) -> Option<Finding> {

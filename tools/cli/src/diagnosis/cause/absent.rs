@@ -52,7 +52,7 @@ impl MissingPeer<'_> {
     pub fn explained(&self, is_asked: bool) -> Option<Finding> {
         let found = self.ended(true).or_else(|| self.elsewhere()).or_else(|| self.misnamed(is_asked));
         let found = found.or_else(|| self.ended(false));
-        found.map(|it| if it.verdict == Verdict::CannotTell { it } else { it.means(Verdict::No) }.on(self.name))
+        found.map(|it| if it.verdict == Verdict::CannotTell { it } else { it.verdict(Verdict::No) }.topic(self.name))
     }
 
     /// A remark that the other side is missing. Healthy robots have many unused inputs and outputs.
@@ -69,9 +69,9 @@ impl MissingPeer<'_> {
         let cause = if self.missing == Kind::Service { Cause::NoServer } else { Cause::Nobody };
         remark(what)
             .cause(cause)
-            .means(if has_taken { Verdict::CannotTell } else { Verdict::No })
-            .on(self.name)
-            .of(self.nodes())
+            .verdict(if has_taken { Verdict::CannotTell } else { Verdict::No })
+            .topic(self.name)
+            .nodes(self.nodes())
     }
 
     fn fact(&self) -> String {
@@ -83,7 +83,7 @@ impl MissingPeer<'_> {
     /// A remark if a node on the `missing` side has died, while others on that side remain.
     pub fn one_of_several_died(&self) -> Option<Finding> {
         let start = format!("a {} of {} is gone: ", noun(self.missing), self.name);
-        Some(self.last_ended(true)?.finding(&start).on(self.name).means(Verdict::YesBut))
+        Some(self.last_ended(true)?.finding(&start).topic(self.name).verdict(Verdict::YesBut))
     }
 
     fn nodes(&self) -> Vec<String> {
@@ -108,12 +108,12 @@ impl MissingPeer<'_> {
         let was_used = (ended.has_taken && ended.runs) || self.subscriptions().any(has_taken_few);
         let verdict = if was_used && !died { Verdict::CannotTell } else { Verdict::No };
         if !ended.runs {
-            return Some(ended.finding(&start).means(verdict));
+            return Some(ended.finding(&start).verdict(verdict));
         }
         let what = format!("{start}{} closed its {} {}", ended.node, noun(self.missing), ended.when());
         let advice = format!("unless that is intended, keep the {} in a member variable", noun(self.missing));
         let finding = if was_used { remark(what) } else { note(what, advice) };
-        Some(finding.cause(Cause::Ended).means(verdict).of([ended.node]))
+        Some(finding.cause(Cause::Ended).verdict(verdict).nodes([ended.node]))
     }
 
     fn last_ended(&self, died: bool) -> Option<Ended> {
@@ -155,7 +155,7 @@ impl MissingPeer<'_> {
             );
             note(what, HOW_TO_SHARE_DOMAIN).cause(Cause::User)
         };
-        Some(finding.of([there.node()]))
+        Some(finding.nodes([there.node()]))
     }
 
     /// The endpoints that could be the missing one under another name. The present nodes' own endpoints are excluded,
@@ -192,7 +192,7 @@ impl MissingPeer<'_> {
         let does = verb(self.missing, there.len());
         let similar = format!("{} {does} {other}, which differs only in {difference}", list(&there));
         let advice = if self.is_connected(other) { "" } else { "if both should be the same, correct one of the names" };
-        Some(guess(&self.fact(), &similar, advice).cause(Cause::Name).of(self.nodes()))
+        Some(guess(&self.fact(), &similar, advice).cause(Cause::Name).nodes(self.nodes()))
     }
 }
 

@@ -79,7 +79,7 @@ fn last_goal(service: &Topic<'_>, action: &str) -> Option<Finding> {
     } else {
         return None;
     };
-    Some(finding.cause(Cause::Goal).on(service.name).of([node]))
+    Some(finding.cause(Cause::Goal).topic(service.name).nodes([node]))
 }
 
 /// A finding if the server takes goals, but lacks a part that its clients have. A bridge may carry only some parts.
@@ -94,7 +94,7 @@ fn missing_part(goals: &Topic<'_>, part: &Topic<'_>) -> Option<Finding> {
     let servers = distinct(goals.readers.iter().map(|end| end.node()));
     let what = format!("{} takes goals, but its {} is missing", list(&servers), part.name);
     let advice = "remap the action as a whole, and let a bridge carry all of it (action:NAME)";
-    Some(wrong(what, advice).cause(Cause::NoServer).on(part.name).of(servers))
+    Some(wrong(what, advice).cause(Cause::NoServer).topic(part.name).nodes(servers))
 }
 
 /// Whether a finding on another part keeps every client from using the action.

@@ -20,7 +20,7 @@ pub fn obstacles(domain: &Domain, name: &str) -> Vec<Finding> {
         .bridges()
         .into_iter()
         .filter_map(|status| by_rule(&status, name, &nodes).or_else(|| by_namespace(&status, name)));
-    findings.map(|finding| finding.cause(Cause::Bridge).on(name)).collect()
+    findings.map(|finding| finding.cause(Cause::Bridge).topic(name)).collect()
 }
 
 /// A finding for each quota that messages of the topic `name` have exceeded at a bridge of the domain.
@@ -39,7 +39,7 @@ fn by_quota(status: &Status, name: &str) -> Vec<Finding> {
              and {peer}"
         );
         let advice = format!("start the receiving bridge with a larger --quota {quota}=..., or send smaller messages");
-        Some(wrong(what, advice).cause(Cause::Quota).on(name))
+        Some(wrong(what, advice).cause(Cause::Quota).topic(name))
     };
     status.rejections.iter().filter_map(describe).collect()
 }
@@ -95,7 +95,7 @@ pub fn reported_problems(topic: &Topic<'_>) -> Vec<Finding> {
     let has_taken = || topic.pairings().iter().any(|pairing| pairing.stages().total.taken > 0);
     let soften = |finding: Finding| {
         let verdict = if has_taken() { finding.verdict.min(Verdict::Partly) } else { finding.verdict };
-        finding.means(verdict)
+        finding.verdict(verdict)
     };
     let of_bridge = |status: &Status| reported_problem(status, topic.name).map(soften).or_else(|| drops(status, topic));
     topic.domain.bridges().iter().filter_map(of_bridge).collect()
@@ -106,10 +106,10 @@ fn reported_problem(status: &Status, name: &str) -> Option<Finding> {
     let what = format!("the {kind} bridge reports for {name}: {text}{}", measurements(status, name));
     let advice =
         format!("see `shoal bridge --status`, and \"Limits\" in docs/deploy/{}-bridge.md", kind.to_lowercase());
-    let finding = wrong(what, advice).on(name);
+    let finding = wrong(what, advice).topic(name);
     let Some(dds) = &status.dds else { return Some(finding.cause(Cause::Lost)) };
     let is_over = dds.loss_causes.get(name).is_some_and(|cause| cause == LossCause::Interruption.word());
-    Some(finding.cause(Cause::DdsBridge).means(if is_over { Verdict::YesBut } else { Verdict::No }))
+    Some(finding.cause(Cause::DdsBridge).verdict(if is_over { Verdict::YesBut } else { Verdict::No }))
 }
 
 /// A remark if a bridge has dropped outgoing messages, for example because of a limit. The subscription's counters
@@ -119,7 +119,7 @@ fn drops(status: &Status, topic: &Topic<'_>) -> Option<Finding> {
     let has_dropped = status.topics.iter().any(|it| it.name == name && it.direction == "out" && it.traffic.dropped > 0);
     let what = format!("the {} bridge has not passed on all of {name}{}", status.kind(), measurements(status, name));
     let affects_remote_reader = has_dropped && topic.readers.iter().any(|reader| reader.is_remote());
-    affects_remote_reader.then(|| remark(what).cause(Cause::Unconfirmed).on(name))
+    affects_remote_reader.then(|| remark(what).cause(Cause::Unconfirmed).topic(name))
 }
 
 /// Further sentences with the traffic of a topic and the round trips. Empty if no message has reached the bridge.

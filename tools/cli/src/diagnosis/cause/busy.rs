@@ -77,13 +77,13 @@ pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
     // Running work counts as hung if it has lasted more than twice its usual time, or if that time is unknown.
     let hangs = dominant_work.is_running && usual.is_none_or(|usual| dominant_work.longest / 2 > usual);
     let time = latency(if hangs { dominant_work.longest } else { usual.unwrap_or(dominant_work.longest) });
-    let mut what = match (hangs, dominant_work.is_exact) {
+    let mut what = match (hangs, dominant_work.has_exact_time) {
         (true, true) => format!(". Its thread has been in {work} for {time}"),
         (true, false) => format!(". Its thread has entered {work} {time} ago, and may still be there"),
         (false, true) => format!(". Its thread spends {time} at a time in {work}"),
         (false, false) => format!(". Its thread spends up to {time} at a time in {work}, or sleeps after that"),
     };
-    if !dominant_work.is_exact {
+    if !dominant_work.has_exact_time {
         advice = format!(
             "if the node sleeps between calls of spin_some, spin more often or use spin_all. If intra-process callbacks \
              share the thread, check those. Otherwise {advice}"

@@ -28,7 +28,7 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
         let finding = note(what, format!("let {node} spin. {BLOCKED_EXECUTOR}{}", how_to_inspect(client)));
         // A client may have given up on the call and stopped spinning. It is a fault only if other work is known to
         // block the client's thread.
-        let is_fault = call.dominant_work.is_some_and(|it| it.is_exact) && state != CallState::Late;
+        let is_fault = call.dominant_work.is_some_and(|it| it.has_exact_time) && state != CallState::Late;
         finding.level(if is_fault { Level::Wrong } else { Level::Note }).cause(cause)
     };
     let finding = match state {
@@ -60,7 +60,7 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
             let advice = format!("unless the service takes this long, its callback hangs. {BLOCKED_EXECUTOR}");
             let advice =
                 if services[0].is_remote() { REMOTE_ADVICE.into() } else { advice + &how_to_inspect(services[0]) };
-            note(what, advice).cause(Cause::Unanswered).of(servers)
+            note(what, advice).cause(Cause::Unanswered).nodes(servers)
         }
         CallState::Stuck => {
             let waited = span(call.response_waited?);
@@ -78,5 +78,5 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
         }
     };
     let nodes = if finding.nodes.is_empty() { vec![node] } else { finding.nodes.clone() };
-    Some(finding.means(state.verdict()).on(name).of(nodes))
+    Some(finding.verdict(state.verdict()).topic(name).nodes(nodes))
 }

@@ -97,7 +97,7 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
                 format!("start {node} again without what changes its clock (see LD_PRELOAD and FAKETIME)"),
             )
         };
-        finding.cause(Cause::Clock).means(Verdict::YesBut)
+        finding.cause(Cause::Clock).verdict(Verdict::YesBut)
     } else {
         // A zero stamp with an empty frame means that the node does not use the header at all.
         let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && frame_id(sender).is_none_or(|it| it.is_empty());
@@ -105,7 +105,7 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
         let what = format!("the messages of {node} on {name} have a time (header.stamp) that is {}", bad.words());
         note(what, bad.advice(&node)).cause(Cause::Stamp)
     };
-    Some(finding.on(name).of([node]))
+    Some(finding.topic(name).nodes([node]))
 }
 
 /// Whether the stamps of a publisher are far from the clock of a reader.

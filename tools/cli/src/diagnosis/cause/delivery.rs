@@ -4,7 +4,7 @@
 use super::busy::{blame, starvation};
 use super::mismatch::override_for;
 use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
-use super::replay::held_by_run;
+use super::replay::blocked_by_lock_step;
 use super::Cause;
 use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
 use crate::diagnosis::observe::{Endpoint, TF_TYPE};
@@ -20,7 +20,7 @@ pub fn stopped(reader: Endpoint<'_>) -> Option<Finding> {
     }
     let (node, name) = (reader.node(), &reader.detail.name);
     let finding = halted(reader, Halt::Stopped, &format!("{node} takes nothing from {name}"))?;
-    Some(finding.means(Verdict::No).on(name).of([node]))
+    Some(finding.verdict(Verdict::No).topic(name).nodes([node]))
 }
 
 /// The finding for a reader, with the verdict of its state. `None`: it takes all messages, or matches no sender.
@@ -50,7 +50,7 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
             with_blame(note(what, "if that is too long").cause(Cause::Late), pairing, stages)
         }
         ReaderState::Expired => expired(pairing)?,
-        ReaderState::CameTooLate => came_too_late(pairing)?,
+        ReaderState::SentTooEarly => sent_too_early(pairing)?,
         ReaderState::RejectsAll => {
             let rejected = count(stages.total.rejected as usize, "message");
             let advice = format!("unless it waits for a rare message, correct the filter_expression of {node}");
@@ -67,7 +67,7 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
         }
     };
     let nodes = if finding.nodes.is_empty() { vec![node] } else { finding.nodes.clone() };
-    Some(finding.means(state.verdict()).on(name).of(nodes))
+    Some(finding.verdict(state.verdict()).topic(name).nodes(nodes))
 }
 
 /// Adds the work that blocks the reader's thread, and advice on it. Any advice that the finding already has must be a
@@ -83,7 +83,7 @@ fn with_blame(mut finding: Finding, pairing: &Pairing<'_>, stages: &Stages) -> F
             finding.nodes.push(other);
         }
         advice = blame.advice;
-    } else if reader.may_be_bypassed() && reader.callback().is_none() {
+    } else if reader.may_be_intra_process() && reader.callback().is_none() {
         advice = format!("time its callback, which intra-process communication would hide from `shoal`; {advice}");
     }
     finding.advice = if finding.advice.is_empty() { advice } else { format!("{}: {advice}", finding.advice) };
@@ -135,10 +135,11 @@ fn stuck(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
         return wrong(what, REMOTE_ADVICE).cause(Cause::Stuck);
     }
     let what = format!("{node} has taken nothing from {name} for {waited}, although messages wait");
-    if let Some(finding) = held_by_run(reader, &what) {
+    if let Some(finding) = blocked_by_lock_step(reader, &what) {
         return finding;
     }
-    let finding = if stages.is_starved || stages.dominant_work.is_some_and(|dominant_work| dominant_work.is_exact) {
+    // Without an exact time, the thread may have been idle instead of blocked, so the finding is only a note.
+    let finding = if stages.is_starved || stages.dominant_work.is_some_and(|work| work.has_exact_time) {
         with_blame(wrong(what, ""), pairing, stages)
     } else if stages.dominant_work.is_some() {
         with_blame(note(what, "unless it reads them only on demand"), pairing, stages)
@@ -169,7 +170,7 @@ fn short_of_memory(pairing: &Pairing<'_>) -> Finding {
 
 fn expired(pairing: &Pairing<'_>) -> Option<Finding> {
     let (reader, sender) = (pairing.reader, pairing.with_expired_message()?);
-    let (owner, place) = if sender.detail.qos.lifespan < reader.detail.qos.lifespan {
+    let (owner, kind) = if sender.detail.qos.lifespan < reader.detail.qos.lifespan {
         (sender, "publisher")
     } else {
         (reader, "subscription")
@@ -179,11 +180,12 @@ fn expired(pairing: &Pairing<'_>) -> Option<Finding> {
     let what =
         format!("messages of {name} expire before {node} takes them: {} sets a lifespan of {lifespan}", owner.node());
     let advice =
-        format!("make the lifespan longer in the {place} of {}, or let {node} take messages sooner", owner.node());
+        format!("make the lifespan longer in the {kind} of {}, or let {node} take messages sooner", owner.node());
     Some(wrong(what, advice).cause(Cause::Lifespan))
 }
 
-fn came_too_late(pairing: &Pairing<'_>) -> Option<Finding> {
+/// The finding for a volatile subscription that was created after the last message was sent.
+fn sent_too_early(pairing: &Pairing<'_>) -> Option<Finding> {
     let sender = pairing.newest_sender()?;
     let (from, to, name) = (sender.node(), pairing.reader.node(), &sender.detail.name);
     let what = format!(
@@ -239,5 +241,5 @@ pub fn losses(end: Endpoint<'_>) -> Option<Finding> {
         what += &format!(", {}", places.join(" and "));
     }
     remedies.dedup();
-    Some(note(what, remedies.join("; ")).cause(Cause::Lost).on(name).of([node]))
+    Some(note(what, remedies.join("; ")).cause(Cause::Lost).topic(name).nodes([node]))
 }

@@ -24,7 +24,7 @@ pub fn duplicate_names(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec
         let what = format!("{} nodes have the name {name}, in the processes {}", pids.len(), list(&pids));
         let advice =
             "end the one that an earlier launch has left, or give each its own name: --ros-args -r __node:=NAME";
-        note(what, advice).cause(Cause::SameName).of([name])
+        note(what, advice).cause(Cause::SameName).nodes([name])
     });
     findings.collect()
 }
@@ -42,6 +42,6 @@ pub fn of_topic(topic: &Topic<'_>) -> Option<Finding> {
     } else {
         return None;
     };
-    let finding = wrong(format!("{} {effect}", list(&nodes)), advice).cause(Cause::Rivals).means(Verdict::YesBut);
-    (nodes.len() > 1).then(|| finding.on(topic.name).of(nodes))
+    let finding = wrong(format!("{} {effect}", list(&nodes)), advice).cause(Cause::Rivals).verdict(Verdict::YesBut);
+    (nodes.len() > 1).then(|| finding.topic(topic.name).nodes(nodes))
 }

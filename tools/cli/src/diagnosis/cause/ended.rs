@@ -87,7 +87,7 @@ impl Ended {
         } else {
             remark(what)
         };
-        finding.cause(Cause::Ended).of([self.node.clone()])
+        finding.cause(Cause::Ended).nodes([self.node.clone()])
     }
 }
 
@@ -123,7 +123,7 @@ pub fn last_death(host: &Host, domain: &Domain, name: &str) -> Option<Finding> {
     let dead =
         Ended::all(host, domain, |detail| detail.kind == Kind::Node).into_iter().find(|it| it.died && !it.is_remote)?;
     let fact = format!("the node {} ended {}, without a shutdown or with a failure", dead.node, dead.when());
-    Some(guess(&fact, &format!("it should have used {name}"), "").cause(Cause::Ended).on(name).of([dead.node]))
+    Some(guess(&fact, &format!("it should have used {name}"), "").cause(Cause::Ended).topic(name).nodes([dead.node]))
 }
 
 /// A note for each running node that `is_wanted` accepts, if its predecessor has died shortly before it started. The
@@ -160,7 +160,7 @@ pub fn restarts(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Findin
         );
         let advice =
             "if it crashes, read its last output before each restart, and `dmesg | grep -i -e kill -e segfault`";
-        note(what, advice).cause(Cause::Restarted).of([node])
+        note(what, advice).cause(Cause::Restarted).nodes([node])
     });
     findings.collect()
 }

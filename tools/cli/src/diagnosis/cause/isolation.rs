@@ -10,16 +10,17 @@ use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
 use shoal_rmw::machine::SERVICES_ROOT;
 use shoal_rmw::tools::neighbours::{self, neighbours, service_domains, NodeOwner, HOW_TO_JOIN_SERVICES};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use std::path::Path;
 
 /// The nodes with this domain ID that belong to other users, to the systemd units, or to another `/dev/shm`.
-pub fn all(place: &Place, domain: &str) -> Vec<Finding> {
+pub fn all(location: &DomainLocation, domain: &str) -> Vec<Finding> {
     let Ok(number) = domain.parse::<u64>() else { return Vec::new() };
-    let others = neighbours(&place.root, place.access).into_iter().filter(|other| other.domains.contains(&number));
+    let others =
+        neighbours(&location.root, location.access).into_iter().filter(|other| other.domains.contains(&number));
     let mut findings: Vec<Finding> = others.map(|other| other_user(other.owner, number)).collect();
-    findings.extend(services(place));
-    if neighbours::other_shm::domains(&place.root).contains(&number) {
+    findings.extend(services(location));
+    if neighbours::other_shm::domains(&location.root).contains(&number) {
         findings.push(other_shm(number));
     }
     findings
@@ -27,17 +28,17 @@ pub fn all(place: &Place, domain: &str) -> Vec<Finding> {
 
 /// Where the nodes are, if the domain has none: as [`all`], and also on another middleware, or in other domains or
 /// directories.
-pub fn of_empty_domain(place: &Place, host: &Host, domain: &str) -> Vec<Finding> {
-    let mut findings = all(place, domain);
+pub fn of_empty_domain(location: &DomainLocation, host: &Host, domain: &str) -> Vec<Finding> {
+    let mut findings = all(location, domain);
     findings.extend(other_middleware(host, domain));
     findings.extend(other_domains(host, domain));
-    findings.extend(other_directory(place, host, domain));
+    findings.extend(other_directory(location, host, domain));
     findings
 }
 
 /// A finding that ROS programs with this domain ID use another middleware, which no bridge connects.
 pub fn other_middleware(host: &Host, domain: &str) -> Option<Finding> {
-    let bridges = host.shown(domain).map(Domain::bridges).unwrap_or_default();
+    let bridges = host.preferred_domain(domain).map(Domain::bridges).unwrap_or_default();
     let has_dds_bridge = bridges.iter().any(|status| status.dds.is_some() && status.is_connected());
     let foreign: Vec<_> = host.foreign(domain).filter(|process| !has_dds_bridge || !process.uses_dds()).collect();
     let first = foreign.first()?;
@@ -73,8 +74,8 @@ pub fn other_domains(host: &Host, domain: &str) -> Option<Finding> {
 }
 
 /// A finding that a process has joined a domain with this ID below another directory.
-pub fn other_directory(place: &Place, host: &Host, domain: &str) -> Option<Finding> {
-    let own = place.root.canonicalize().ok()?;
+pub fn other_directory(location: &DomainLocation, host: &Host, domain: &str) -> Option<Finding> {
+    let own = location.root.canonicalize().ok()?;
     host.processes.iter().find_map(|process| {
         let folder = process.domains().filter_map(Path::parent).find(|folder| folder.ends_with(domain))?;
         let root = folder.parent()?.parent().filter(|root| *root != own && folder.exists())?.to_str()?;
@@ -84,7 +85,7 @@ pub fn other_directory(place: &Place, host: &Host, domain: &str) -> Option<Findi
         }
         let what = format!(
             "this shell uses the directory {} (SHOAL_DIR), but process {} runs in {root}",
-            place.root.display(),
+            location.root.display(),
             described(process)
         );
         Some(note(what, format!("export SHOAL_DIR={root}")).cause(Cause::OtherShm))
@@ -111,8 +112,8 @@ fn other_user(owner: NodeOwner, domain: u64) -> Finding {
 }
 
 /// A finding that the systemd units run nodes in their own directory, which this shell does not use.
-pub fn services(place: &Place) -> Option<Finding> {
-    let domains: Vec<String> = service_domains(&place.root).iter().map(u64::to_string).collect();
+pub fn services(location: &DomainLocation) -> Option<Finding> {
+    let domains: Vec<String> = service_domains(&location.root).iter().map(u64::to_string).collect();
     if domains.is_empty() {
         return None;
     }

@@ -28,5 +28,5 @@ fn flood(node: &str, per_second: f64) -> Finding {
         "log less there (throttle_duration_sec, RCLCPP_INFO_THROTTLE), or start it again with: --ros-args --log-level \
          {own}:=error"
     );
-    note(what, advice).cause(Cause::LogFlood).on(ROSOUT).of([node.to_owned()])
+    note(what, advice).cause(Cause::LogFlood).topic(ROSOUT).nodes([node.to_owned()])
 }

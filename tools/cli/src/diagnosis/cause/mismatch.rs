@@ -21,7 +21,7 @@ pub fn is_match(sender: &Detail, reader: &Detail) -> bool {
 /// Why `reader` gets nothing from `sender`. `None`: the two endpoints match.
 pub fn obstacle(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Finding> {
     let found = other_type(sender, reader).or_else(|| other_definition(sender, reader)).or_else(|| qos(sender, reader));
-    found.map(|finding| finding.on(&reader.detail.name).of([sender.node(), reader.node()]))
+    found.map(|finding| finding.topic(&reader.detail.name).nodes([sender.node(), reader.node()]))
 }
 
 fn other_type(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Finding> {
@@ -229,7 +229,7 @@ pub fn ignores_its_own(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Fin
     let (name, node) = (&reader.detail.name, reader.node());
     let what = format!("{node} takes nothing on {name} that its own process publishes: it asked for that");
     let advice = format!("create the subscription of {node} without ignore_local_publications");
-    Some(note(what, advice).cause(Cause::OwnProcess).means(Verdict::No).on(name).of([node]))
+    Some(note(what, advice).cause(Cause::OwnProcess).verdict(Verdict::No).topic(name).nodes([node]))
 }
 
 #[cfg(test)]

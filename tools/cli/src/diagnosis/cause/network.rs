@@ -13,7 +13,7 @@ const NO_BRIDGE: &str = "no bridge runs, so no other computer is connected (for 
 
 /// A finding for each bridge of a domain, or one that there is none.
 pub fn other_computers(host: &Host, domain_id: &str) -> Vec<Finding> {
-    let domain = host.shown(domain_id);
+    let domain = host.preferred_domain(domain_id);
     let mut bridges = domain.map(Domain::bridges).unwrap_or_default();
     if !bridges.is_empty() {
         bridges.retain(|status| status.dds.as_ref().is_none_or(|dds| !dds.standby));
@@ -42,7 +42,7 @@ pub fn limited_nodes(domain: &Domain) -> Option<Finding> {
         .find(|bridge| localhost::reaches_other_computers(domain.dir(), bridge.ctx_id))?;
     let nodes = distinct(domain.snapshot.nodes().filter(|node| localhost::is_limited(node)).map(full_name));
     let finding = note(localhost::warning(&list(&nodes)), localhost::HOW_TO_ISOLATE).cause(Cause::Bridge);
-    (!nodes.is_empty()).then(|| finding.of(nodes))
+    (!nodes.is_empty()).then(|| finding.nodes(nodes))
 }
 
 /// Reports a bridge's connections, and any known reason why other peers cannot connect.

@@ -30,7 +30,7 @@ pub fn how_to_inspect(end: Endpoint<'_>) -> String {
 
 /// The finding for a node that can do nothing.
 pub fn halted_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
-    Some(halted(node, halt(node)?, &format!("{name} does nothing"))?.of([name.to_owned()]))
+    Some(halted(node, halt(node)?, &format!("{name} does nothing"))?.nodes([name.to_owned()]))
 }
 
 /// The finding for a node or endpoint that can do nothing. `what` describes what it does not do.
@@ -86,5 +86,5 @@ pub fn inactive(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Option<Fin
         1 => ("node", "is"),
         _ => ("nodes", "are"),
     };
-    Some(remark(format!("the lifecycle {noun} {} {is} not active", list(&nodes))).cause(Cause::Inactive).of(nodes))
+    Some(remark(format!("the lifecycle {noun} {} {is} not active", list(&nodes))).cause(Cause::Inactive).nodes(nodes))
 }

@@ -53,7 +53,7 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
             wrong(silence()? + ", and misses its deadline", advice).cause(Cause::Overdue)
         }
     };
-    let mut finding = finding.means(state.verdict()).on(name).of([node.clone()]);
+    let mut finding = finding.verdict(state.verdict()).topic(name).nodes([node.clone()]);
     finding.is_unseen = is_unseen;
     if state == SenderState::NeverSent {
         return replay::missing_clock(topic.domain, |other| other == node).or(Some(finding));

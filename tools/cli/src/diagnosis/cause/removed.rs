@@ -6,7 +6,7 @@ use crate::diagnosis::finding::{note, wrong, Finding};
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
 use crate::format::{distinct, list};
 use shoal_registry::{has_survivors, Kind, ObserveError};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_shm::segment::{Access, DomainDir};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,31 +16,31 @@ const PREVENTION: &str = "systemd removes a user's files from /dev/shm at the la
                           the systemd units of rmw_shoal do";
 
 /// The findings for all domains that this process can find, and for `selected`, even if nothing is left of it.
-pub fn all(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
-    paths(place, host, selected).iter().flat_map(|path| examine(host, path)).collect()
+pub fn all(location: &DomainLocation, host: &Host, selected: &str) -> Vec<Finding> {
+    paths(location, host, selected).iter().flat_map(|path| examine(host, path)).collect()
 }
 
 /// The findings for the domains with this name.
-pub fn of_domain(place: &Place, host: &Host, name: &str) -> Vec<Finding> {
-    let paths = paths(place, host, name);
+pub fn of_domain(location: &DomainLocation, host: &Host, name: &str) -> Vec<Finding> {
+    let paths = paths(location, host, name);
     paths.iter().filter(|path| path.ends_with(name)).flat_map(|path| examine(host, path)).collect()
 }
 
 /// The paths of all domain directories to check, including those that no longer exist.
-fn paths(place: &Place, host: &Host, selected: &str) -> BTreeSet<PathBuf> {
+fn paths(location: &DomainLocation, host: &Host, selected: &str) -> BTreeSet<PathBuf> {
     let mut paths: BTreeSet<PathBuf> = host.domains.iter().map(|domain| domain.snapshot.path.clone()).collect();
-    let own = DomainDir::parent_of(&place.root, place.access);
+    let own = DomainDir::parent_of(&location.root, location.access);
     paths.insert(own.join(selected));
     paths.extend(host.unreadable.iter().map(|(name, _)| own.join(name)));
-    // /proc lists mappings by their canonical paths, so convert those back to paths under `place.root`.
-    let root = place.root.canonicalize().unwrap_or_default();
+    // /proc lists mappings by their canonical paths, so convert those back to paths under `location.root`.
+    let root = location.root.canonicalize().unwrap_or_default();
     let mapped = host.processes.iter().flat_map(|process| process.domains());
-    paths.extend(mapped.filter_map(|file| Some(place.root.join(file.parent()?.strip_prefix(&root).ok()?))));
-    paths.retain(|path| path.parent().and_then(Path::parent) == Some(&place.root));
-    if !matches!(place.access, Access::Group(_)) {
+    paths.extend(mapped.filter_map(|file| Some(location.root.join(file.parent()?.strip_prefix(&root).ok()?))));
+    paths.retain(|path| path.parent().and_then(Path::parent) == Some(&location.root));
+    if !matches!(location.access, Access::Group(_)) {
         // Check the user's groups too, because an engineer's shell often lacks the SHOAL_GROUP of the robot's nodes.
         let groups = nix::unistd::getgroups().unwrap_or_default().into_iter();
-        paths.extend(groups.map(|gid| place.root.join(Access::Group(gid.as_raw()).directory_name()).join(selected)));
+        paths.extend(groups.map(|gid| location.root.join(Access::Group(gid.as_raw()).directory_name()).join(selected)));
     }
     paths
 }
@@ -92,5 +92,5 @@ fn lost_segments(domain: &Domain) -> Option<Finding> {
         list(&nodes),
         domain.snapshot.path.display()
     );
-    Some(wrong(what, format!("start {} again. {PREVENTION}", list(&nodes))).cause(Cause::Removed).of(nodes))
+    Some(wrong(what, format!("start {} again. {PREVENTION}", list(&nodes))).cause(Cause::Removed).nodes(nodes))
 }

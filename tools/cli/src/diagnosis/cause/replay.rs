@@ -10,13 +10,13 @@ use shoal_bags::PlayerState;
 use shoal_registry::Kind;
 
 /// The finding for a reader that has taken nothing, if a lock-step run is the reason. `what` is the observation.
-pub fn held_by_run(reader: Endpoint<'_>, what: &str) -> Option<Finding> {
+pub fn blocked_by_lock_step(reader: Endpoint<'_>, what: &str) -> Option<Finding> {
     let domain = reader.domain;
     let run = domain.run.as_ref().filter(|run| run.members.contains(&reader.detail.ctx_id))?;
     let player = domain.nodes_of(run.player);
     if let Some(process) = domain.process_of(run.player).filter(|process| process.is_stopped) {
         let what = format!("{what}: the player of its lock-step run, process {}, is stopped", described(process));
-        return Some(wrong(what, how_to_continue(process)).cause(Cause::LockStep).of(player));
+        return Some(wrong(what, how_to_continue(process)).cause(Cause::LockStep).nodes(player));
     }
     let holder = run.holder.filter(|holder| *holder != reader.detail.ctx_id)?;
     let nodes = domain.nodes_of(holder);
@@ -27,7 +27,7 @@ pub fn held_by_run(reader: Endpoint<'_>, what: &str) -> Option<Finding> {
     };
     let what = format!("{what}: it is in the lock-step run of {}, in which {name} has the turn", list(&player));
     let advice = format!("see why {name} does not return from its callback{hint}, or play with --leave-out {own}");
-    Some(wrong(what, advice).cause(Cause::LockStep).brief(format!("{name} holds up the lock-step run")).of(nodes))
+    Some(wrong(what, advice).cause(Cause::LockStep).brief(format!("{name} holds up the lock-step run")).nodes(nodes))
 }
 
 /// A note if only a player publishes on a topic, and that player sends nothing now.
@@ -36,7 +36,8 @@ pub fn idle_player(senders: &[Endpoint<'_>]) -> Option<Finding> {
     if senders.iter().any(|sender| sender.detail.ctx_id != first.detail.ctx_id) || first.detail.name == CLOCK {
         return None;
     }
-    player(first.domain, first.detail.ctx_id).map(|finding| finding.on(&first.detail.name).means(Verdict::CannotTell))
+    player(first.domain, first.detail.ctx_id)
+        .map(|finding| finding.topic(&first.detail.name).verdict(Verdict::CannotTell))
 }
 
 /// Whether a publisher belongs to a paused player, or uses simulated time that stands still.
@@ -51,7 +52,7 @@ pub fn stopped_clock(domain: &Domain) -> Option<Finding> {
         return None;
     }
     let clocks = distinct(domain.endpoints(Kind::Publisher, CLOCK).map(Endpoint::node));
-    Some(note(format!("the simulated time of {} stands still", list(&clocks)), "").cause(Cause::NoClock).of(clocks))
+    Some(note(format!("the simulated time of {} stands still", list(&clocks)), "").cause(Cause::NoClock).nodes(clocks))
 }
 
 /// A note if `context` is a player that is paused or waits for its nodes.
@@ -68,7 +69,7 @@ fn player(domain: &Domain, context: u64) -> Option<Finding> {
             "start the nodes that its option --wait-for names",
         ),
     };
-    Some(finding.cause(Cause::Player).of(nodes))
+    Some(finding.cause(Cause::Player).nodes(nodes))
 }
 
 /// A note for the lock-step run of a domain, and one for each player that sends nothing now.
@@ -81,7 +82,7 @@ pub fn notes(domain: &Domain) -> Vec<Finding> {
         if let Some(holder) = run.holder {
             what += &format!("; {} has the turn", list(&domain.nodes_of(holder)));
         }
-        notes.push(note(what, "").cause(Cause::LockStep).of(player));
+        notes.push(note(what, "").cause(Cause::LockStep).nodes(player));
     }
     let players = domain.all(Kind::Node).filter(|node| node.detail.name == PlayerState::NODE);
     notes.extend(players.filter_map(|node| player(domain, node.detail.ctx_id)));
@@ -103,5 +104,5 @@ pub fn missing_clock(domain: &Domain, is_asked_for: impl Fn(&str) -> bool) -> Op
     };
     let what = format!("{} {waits} for {CLOCK}, which no node publishes, so {its} time stands still", list(&nodes));
     let advice = "start the simulator, play the bag with --clock, or set use_sim_time:=false";
-    Some(wrong(what, advice).cause(Cause::NoClock).on(CLOCK).of(nodes))
+    Some(wrong(what, advice).cause(Cause::NoClock).topic(CLOCK).nodes(nodes))
 }

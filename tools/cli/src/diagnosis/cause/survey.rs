@@ -24,7 +24,7 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
         let min_verdict = absence.as_ref().filter(|_| is_only_watched).map_or(Verdict::Yes, |absence| absence.verdict);
         for finding in sender_findings(topic, is_asked) {
             let verdict = finding.verdict.max(min_verdict);
-            found.push(finding.means(verdict));
+            found.push(finding.verdict(verdict));
         }
     }
     found.extend(absence);

@@ -40,14 +40,15 @@ pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     if is_asked && !tree.edges.iter().any(|edge| edge.has_stopped) {
         found.extend(topic.senders.iter().filter_map(|publisher| fallen_rate(*publisher)));
     }
-    let mut found: Vec<_> = found.into_iter().map(|finding| finding.means(Verdict::YesBut).on(topic.name)).collect();
+    let mut found: Vec<_> =
+        found.into_iter().map(|finding| finding.verdict(Verdict::YesBut).topic(topic.name)).collect();
     if is_asked {
         let static_name = format!("{}tf_static", tree.namespace);
         if static_name != topic.name {
             let tf_static = Topic::new(topic.host, topic.domain, &static_name, TopicKind::Topic);
             found.extend(tf_static.pairings().iter().flat_map(|pairing| tf_static.reader_findings(pairing, false)));
         }
-        found.extend(silent_publishers(&tree).map(|finding| finding.on(topic.name)));
+        found.extend(silent_publishers(&tree).map(|finding| finding.topic(topic.name)));
         found.extend(unread_transforms(topic));
         // A lookup also fails if the message has a wrong time.
         found.extend(sensors(topic.domain, &tree.namespace).filter_map(clock::finding));
@@ -58,7 +59,7 @@ pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
 /// A finding if tf2 cannot use the frame of a topic's messages.
 fn of_sensor_data(topic: &Topic<'_>) -> Option<Finding> {
     let unusable = |tree: Tree<'_>| topic.senders.iter().find_map(|sender| unusable_frame(&tree, *sender));
-    Some(trees_around(topic).into_iter().find_map(unusable)?.on(topic.name))
+    Some(trees_around(topic).into_iter().find_map(unusable)?.topic(topic.name))
 }
 
 /// A finding if a reader of one of the `SPATIAL_TYPES` listens to tf, and cannot look up the messages' frame or stamp.
@@ -74,7 +75,7 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
         };
         if let Some(mut finding) = topic.senders.iter().find_map(unusable) {
             finding.nodes.push(reader.node());
-            return Some(finding.on(topic.name));
+            return Some(finding.topic(topic.name));
         }
     }
     None
@@ -85,7 +86,7 @@ pub fn outdated(topic: &Topic<'_>, is_wanted: impl Fn(&str, &str) -> bool) -> Ve
     let mut edges = Tree::of(topic.domain, topic.name).map(|tree| tree.edges).unwrap_or_default();
     edges.retain(|edge| is_wanted(&edge.parent, &edge.child) && edge.is_current());
     edges.retain(|edge| edge.stamp.is_some_and(|stamp| stamp.age > clock::MAX_CLOCK_OFFSET as i64));
-    edges.iter().filter_map(bad_stamp).map(|finding| finding.on(topic.name)).collect()
+    edges.iter().filter_map(bad_stamp).map(|finding| finding.topic(topic.name)).collect()
 }
 
 /// The trees that have a listener, and whose namespace contains the topic.
@@ -114,7 +115,7 @@ pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
         [] => format!("{node} listens to tf, which has no frames"),
         roots => format!("{node} listens to tf, which has {} below {}", list(&frames), list(roots)),
     };
-    Some(remark(what).cause(Cause::Tf).on(topic.name))
+    Some(remark(what).cause(Cause::Tf).topic(topic.name))
 }
 
 /// The publishers of sensor messages in a namespace, if something other than a tool subscribes.
@@ -137,20 +138,20 @@ fn several_sources(edges: &[&Edge<'_>]) -> Finding {
     let each = Vec::from_iter(edges.iter().map(|it| format!("{} ({} -> {child})", it.publisher.node(), it.parent)));
     let what = format!("the frame {child} has several sources, which overwrite each other: {}", list(&each));
     let advice = "let only one node publish this transform; many nodes have a parameter such as publish_tf";
-    wrong(what, advice).cause(Cause::Tf).of(distinct(edges.iter().map(|edge| edge.publisher.node())))
+    wrong(what, advice).cause(Cause::Tf).nodes(distinct(edges.iter().map(|edge| edge.publisher.node())))
 }
 
 fn rejected(it: &Rejected<'_>) -> Finding {
     let node = it.publisher.node();
     let what = format!("tf2 ignores the transform {} -> {} from {node}: {}", it.parent, it.child, it.reason);
-    wrong(what, format!("correct that transform in {node}")).cause(Cause::Tf).of([node])
+    wrong(what, format!("correct that transform in {node}")).cause(Cause::Tf).nodes([node])
 }
 
 fn stopped(edge: &Edge<'_>) -> Option<Finding> {
     let node = edge.publisher.node();
     let what =
         format!("{node} has not sent the transform {} -> {} for {}", edge.parent, edge.child, span(edge.silence));
-    edge.has_stopped.then(|| remark(what).cause(Cause::Tf).of([node]))
+    edge.has_stopped.then(|| remark(what).cause(Cause::Tf).nodes([node]))
 }
 
 /// A remark on a publisher whose rate has fallen. A publisher keeps only its newest messages, so the lower rate may be
@@ -166,7 +167,7 @@ fn fallen_rate(publisher: Endpoint<'_>) -> Option<Finding> {
         rate(now),
         rate(mean)
     );
-    Some(remark(what).cause(Cause::Tf).of([node]))
+    Some(remark(what).cause(Cause::Tf).nodes([node]))
 }
 
 /// A remark on the nodes that could send transforms, and have sent none, such as a localizer without an initial pose.
@@ -177,7 +178,7 @@ fn silent_publishers(tree: &Tree<'_>) -> Option<Finding> {
     }
     let has = if nodes.len() == 1 { "has" } else { "have" };
     let what = format!("{} {has} a publisher of transforms, and {has} sent nothing on it", list(&nodes));
-    Some(remark(what).cause(Cause::Tf).of(nodes))
+    Some(remark(what).cause(Cause::Tf).nodes(nodes))
 }
 
 /// A remark on transforms that go to a topic without a listener, as in another namespace.
@@ -188,7 +189,7 @@ fn unread_transforms(topic: &Topic<'_>) -> Option<Finding> {
     let other = others.find(|end| !end.detail.name.starts_with(topic.name) && !is_read(&end.detail.name))?;
     let (node, name) = (other.node(), &other.detail.name);
     let what = format!("{node} publishes transforms on {name}, which no node reads");
-    Some(remark(what).cause(Cause::Tf).on(name).of([node]))
+    Some(remark(what).cause(Cause::Tf).topic(name).nodes([node]))
 }
 
 fn cycle(tree: &Tree<'_>) -> Option<Finding> {
@@ -233,7 +234,7 @@ fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
     } else {
         return None;
     };
-    Some(note(format!("{node} publishes {name} {problem}"), advice).cause(Cause::Tf).of([node]))
+    Some(note(format!("{node} publishes {name} {problem}"), advice).cause(Cause::Tf).nodes([node]))
 }
 
 fn bad_stamp(edge: &Edge<'_>) -> Option<Finding> {
@@ -241,5 +242,5 @@ fn bad_stamp(edge: &Edge<'_>) -> Option<Finding> {
     let what = format!("the stamp of {} -> {} from {node} is {}", edge.parent, edge.child, bad.words());
     // A zero stamp is a definite fault: tf2 can never look up the current time on that edge.
     let finding = if bad == BadStamp::Zero { wrong(what, bad.advice(&node)) } else { note(what, bad.advice(&node)) };
-    Some(finding.cause(Cause::Stamp).of([node]))
+    Some(finding.cause(Cause::Stamp).nodes([node]))
 }

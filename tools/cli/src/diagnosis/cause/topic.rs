@@ -141,7 +141,7 @@ impl<'a> Topic<'a> {
         // A topic without subscribers is normal, unless its last subscriber has died while messages still come.
         let crash = missing.ended(true)?;
         let is_active = self.senders.iter().any(|end| end.sent().per_second > 0.0);
-        is_active.then(|| crash.on(self.name))
+        is_active.then(|| crash.topic(self.name))
     }
 
     fn missing(&self, missing: Kind, ends: Vec<Endpoint<'a>>) -> MissingPeer<'a> {
@@ -155,7 +155,7 @@ impl<'a> Topic<'a> {
             return None;
         }
         let what = format!("no node of the robot subscribes to {}. It is only shown, by {}", self.name, list(&viewers));
-        Some(remark(what).cause(Cause::OnlyViewed).on(self.name).of(viewers))
+        Some(remark(what).cause(Cause::OnlyViewed).topic(self.name).nodes(viewers))
     }
 
     /// Each reader with its matching senders, unless it has no [senders](Self::senders_for) at all.
@@ -201,7 +201,7 @@ impl<'a> Topic<'a> {
             ReaderState::Late | ReaderState::TakesNewest => {
                 stages
                     .dominant_work
-                    .is_some_and(|it| it.is_exact && it.work != Work::Callback(pairing.reader.timeline_id()))
+                    .is_some_and(|it| it.has_exact_time && it.work != Work::Callback(pairing.reader.timeline_id()))
                     && stages.age.max(stages.waited) >= Some(LATE)
             }
             state => state.verdict() >= Verdict::Partly,

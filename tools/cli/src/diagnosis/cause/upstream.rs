@@ -54,7 +54,7 @@ pub fn of_inputs(host: &Host, domain: &Domain, node: &str) -> Vec<Finding> {
     }
     if let Some(first) = unused.first() {
         let what = format!("{node} waits for {}, which no node publishes or offers", list(&unused));
-        found.push(remark(what).cause(Cause::Nobody).means(Verdict::No).on(first).of([node.to_owned()]));
+        found.push(remark(what).cause(Cause::Nobody).verdict(Verdict::No).topic(first).nodes([node.to_owned()]));
     }
     found
 }

@@ -33,7 +33,7 @@ pub fn releases(domain: &str, snapshot: &Snapshot) -> Vec<Finding> {
         let nodes = distinct(users.nodes.into_iter());
         let names = distinct(nodes.iter().cloned().chain(users.bridges));
         let who = if is_mixed { names.join(", ") } else { "all local nodes".to_owned() };
-        ok(format!("domain {domain}, rmw_shoal {version}: {who}")).cause(Cause::Release).of(nodes)
+        ok(format!("domain {domain}, rmw_shoal {version}: {who}")).cause(Cause::Release).nodes(nodes)
     };
     versions.into_iter().map(finding).collect()
 }
@@ -53,7 +53,7 @@ pub fn older(snapshot: &Snapshot) -> Option<Finding> {
         note(what, "nothing: messages, services and the graph work. To get these features, update rmw_shoal there")
             .cause(Cause::OlderRelease)
             .level(Level::Remark)
-            .of(names)
+            .nodes(names)
     })
 }
 

@@ -327,7 +327,7 @@ impl<'a> Endpoint<'a> {
 
     /// Whether this subscription has a publisher in its own process. rclcpp's intra-process communication then bypasses
     /// the middleware, and drops what it takes from the middleware. No RMW can see whether that is turned on.
-    pub fn may_be_bypassed(self) -> bool {
+    pub fn may_be_intra_process(self) -> bool {
         let mut publishers = self.domain.endpoints(Kind::Publisher, &self.detail.name);
         let is_local = self.detail.kind == Kind::Subscription && !self.is_remote();
         is_local && publishers.any(|publisher| publisher.detail.ctx_id == self.detail.ctx_id)
@@ -338,7 +338,7 @@ impl<'a> Endpoint<'a> {
         // Require a take, because the timeline may have the callbacks of an earlier endpoint in the same slot.
         let time = self.timing()?.callback(self.timeline_id())?;
         let has_taken = self.received().since_start.taken > 0;
-        (has_taken && (time.median > MAX_DROP_TIME || !self.may_be_bypassed())).then_some(time)
+        (has_taken && (time.median > MAX_DROP_TIME || !self.may_be_intra_process())).then_some(time)
     }
 
     /// The threads that run the callbacks of this reader or node, the busiest first. If a context has only one node,

@@ -2,7 +2,7 @@
 
 use shoal_registry::{AbandonedDomain, ObserveError, Observer};
 use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_shm::segment::{Access, DomainDir};
 
 pub struct OpenDomain {
@@ -24,10 +24,10 @@ pub struct Domains {
 }
 
 impl Domains {
-    pub fn find(place: &Place) -> Domains {
-        let mut all = Domains::of_owner(place, place.access, owner_of(place.access));
-        for neighbour in neighbours(&place.root, place.access) {
-            let of_theirs = |access| Domains::of_owner(place, access, neighbour.owner).readable;
+    pub fn find(location: &DomainLocation) -> Domains {
+        let mut all = Domains::of_owner(location, location.access, owner_of(location.access));
+        for neighbour in neighbours(&location.root, location.access) {
+            let of_theirs = |access| Domains::of_owner(location, access, neighbour.owner).readable;
             let theirs = neighbour.owner.access().map(of_theirs).unwrap_or_default();
             if theirs.is_empty() {
                 all.hidden.push(neighbour);
@@ -37,16 +37,16 @@ impl Domains {
         all
     }
 
-    fn of_owner(place: &Place, access: Access, owner: NodeOwner) -> Domains {
+    fn of_owner(location: &DomainLocation, access: Access, owner: NodeOwner) -> Domains {
         let mut found = Domains::default();
-        for name in domain_names(place, access).unwrap_or_default() {
-            match Observer::open(&place.root, access, &name) {
+        for name in domain_names(location, access).unwrap_or_default() {
+            match Observer::open(&location.root, access, &name) {
                 Ok(observer) => {
-                    found.readable.push(OpenDomain { name, owner, is_ours: access == place.access, observer });
+                    found.readable.push(OpenDomain { name, owner, is_ours: access == location.access, observer });
                 }
                 Err(ObserveError::Nobody { .. }) => {}
                 // An unfinished or outdated registry is harmless if no process uses the domain.
-                Err(_) if matches!(AbandonedDomain::find(&place.root, access, &name), Ok(Some(_))) => {}
+                Err(_) if matches!(AbandonedDomain::find(&location.root, access, &name), Ok(Some(_))) => {}
                 Err(error) => found.unreadable.push((name, error)),
             }
         }
@@ -64,8 +64,8 @@ fn owner_of(access: Access) -> NodeOwner {
 }
 
 /// The names of all domains of one user or group, sorted.
-pub fn domain_names(place: &Place, access: Access) -> std::io::Result<Vec<String>> {
-    let entries = std::fs::read_dir(DomainDir::parent_of(&place.root, access))?.flatten();
+pub fn domain_names(location: &DomainLocation, access: Access) -> std::io::Result<Vec<String>> {
+    let entries = std::fs::read_dir(DomainDir::parent_of(&location.root, access))?.flatten();
     let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
     // A '~' in the name marks a directory that is still being created or removed.
     names.retain(|name| !name.contains('~'));

@@ -7,7 +7,7 @@ use super::transforms::SeenTransforms;
 use crate::machine::process::{self, FileId, Process};
 use shoal_registry::{ObserveError, SlotId};
 use shoal_rmw::tools::neighbours::{other_shm, Neighbour};
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
@@ -31,8 +31,8 @@ pub struct Host {
 
 impl Host {
     /// Measures twice, with `interval` in between. Measures once if that is zero, or if there is no domain.
-    pub fn measure(place: &Place, interval: Duration) -> Host {
-        let mut monitor = Monitor::new(place);
+    pub fn measure(location: &DomainLocation, interval: Duration) -> Host {
+        let mut monitor = Monitor::new(location);
         let first = monitor.measure();
         if first.domains.is_empty() || interval.is_zero() {
             return first;
@@ -51,7 +51,7 @@ impl Host {
     }
 
     /// The domain to show for this name: our own, unless only another user's domain of that name is in use.
-    pub fn shown(&self, name: &str) -> Option<&Domain> {
+    pub fn preferred_domain(&self, name: &str) -> Option<&Domain> {
         let in_use = self.domains.iter().filter(|domain| domain.name == name && domain.is_in_use());
         in_use.min_by_key(|domain| !domain.is_ours).or_else(|| self.own(name))
     }
@@ -64,7 +64,7 @@ impl Host {
 
 /// Keeps what the next measurement needs from the previous one.
 pub struct Monitor {
-    place: Place,
+    location: DomainLocation,
     /// By the registry file of each domain.
     collectors: HashMap<FileId, Collector>,
     processes: Vec<Process>,
@@ -73,13 +73,13 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    pub fn new(place: &Place) -> Monitor {
-        Monitor { place: place.clone(), collectors: HashMap::new(), processes: Vec::new(), contexts: None }
+    pub fn new(location: &DomainLocation) -> Monitor {
+        Monitor { location: location.clone(), collectors: HashMap::new(), processes: Vec::new(), contexts: None }
     }
 
     /// Opens all domains again each time, because nodes may have removed a domain and created a new one.
     pub fn measure(&mut self) -> Host {
-        let Domains { readable, unreadable, hidden } = Domains::find(&self.place);
+        let Domains { readable, unreadable, hidden } = Domains::find(&self.location);
         let snapshots: Vec<_> = readable.iter().map(|open| Snapshot::take(&open.observer, &open.name)).collect();
         self.update_processes(&snapshots);
         let mut previous = std::mem::take(&mut self.collectors);
@@ -90,7 +90,7 @@ impl Monitor {
             self.collectors.insert(registry, collector);
             domains.push(domain);
         }
-        let other_shm = other_shm::domains(&self.place.root);
+        let other_shm = other_shm::domains(&self.location.root);
         Host { domains, unreadable, hidden, other_shm, processes: self.processes.clone() }
     }
 

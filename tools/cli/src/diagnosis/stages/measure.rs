@@ -96,7 +96,7 @@ impl<'a> Pairing<'a> {
             since_skip: reader.domain.now().saturating_sub(skips.last),
             skip_period: skips.longest_gap,
             // Inexact work may really be idle time, so it counts only while messages are waiting.
-            dominant_work: dominant_work.filter(|dominant_work| dominant_work.is_exact || waited.is_some()),
+            dominant_work: dominant_work.filter(|dominant_work| dominant_work.has_exact_time || waited.is_some()),
             is_starved: reader.timing().is_some_and(|timing| timing.starved_run_time(reader.timeline_id()).is_some()),
             wants_only_newest: reader.detail.kind == Kind::Subscription
                 && qos.history == History::KeepLast
@@ -104,7 +104,7 @@ impl<'a> Pairing<'a> {
             has_bursts: self.senders.iter().any(|sender| sender.has_bursts()),
             lacks_memory: self.senders.iter().any(|sender| sender.sent().dropped_per_second > 0.0),
             has_expired: self.with_expired_message().is_some(),
-            came_too_late: reader.detail.kind == Kind::Subscription
+            sent_too_early: reader.detail.kind == Kind::Subscription
                 && qos.durability == Durability::Volatile
                 && self.newest_sender().and_then(Endpoint::newest).is_some_and(|it| it.sent_at < received.stats.since),
             is_remote: reader.is_remote(),
@@ -158,7 +158,7 @@ impl<'a> Pairing<'a> {
             return sent;
         }
         // The measurement may be too short to count the calls of a slow callback.
-        let callback = self.reader.callback().filter(|callback| callback.is_exact && received.has_backlog);
+        let callback = self.reader.callback().filter(|callback| callback.has_exact_time && received.has_backlog);
         let rate = callback.map(|callback| 1e9 / callback.median as f64);
         rate.filter(|rate| rate * self.reader.domain.seconds() < 2.0).unwrap_or(received.taken_per_second)
     }
@@ -200,7 +200,8 @@ impl Call {
         };
         let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
         // Unattributed work that still runs proves nothing: after a time-out, a program may stop spinning for good.
-        let explains = |it: &DominantWork| is_in_call || (it.is_exact && !(it.is_running && it.work == Work::Other));
+        let explains =
+            |it: &DominantWork| is_in_call || (it.has_exact_time && !(it.is_running && it.work == Work::Other));
         Call {
             halt: halt(client),
             sent: client.sent().total,

@@ -140,7 +140,7 @@ pub struct Stages {
     /// The lifespan of the newest message has ended before it was taken.
     pub has_expired: bool,
     /// The newest message is older than the reader, which does not ask for earlier ones.
-    pub came_too_late: bool,
+    pub sent_too_early: bool,
     /// The reader is behind a bridge, where one message may take longer than a measurement.
     pub is_remote: bool,
     /// The reader is on another computer, and acknowledges nothing.
@@ -163,7 +163,7 @@ pub enum ReaderState {
     /// The reader skips messages, as its depth of 1 asks.
     TakesNewest,
     Expired,
-    CameTooLate,
+    SentTooEarly,
     RejectsAll,
     Unconfirmed,
     NothingYet,
@@ -186,7 +186,7 @@ impl Stages {
         let has_skipped = self.total.is_many(self.total.skipped);
         let stall_period = if has_skipped { self.skip_period } else { 0 };
         if self.recent.taken == 0 && self.waited.is_some_and(|it| is_stuck(it, self.longest_work.max(stall_period))) {
-            let is_in_callback = self.dominant_work.is_some_and(|it| it.is_exact && it.work != Work::Other);
+            let is_in_callback = self.dominant_work.is_some_and(|it| it.has_exact_time && it.work != Work::Other);
             let may_rest = (self.wants_only_newest || self.is_remote) && self.total.taken > 0 && !is_in_callback;
             return if may_rest { ReaderState::Resting } else { ReaderState::Stuck };
         }
@@ -205,13 +205,14 @@ impl Stages {
     }
 
     fn state_without_backlog(&self, has_skipped: bool) -> ReaderState {
-        let is_explained = self.is_starved || self.dominant_work.is_some_and(|dominant_work| dominant_work.is_exact);
+        let is_explained =
+            self.is_starved || self.dominant_work.is_some_and(|dominant_work| dominant_work.has_exact_time);
         if self.has_expired {
             ReaderState::Expired
         } else if self.total.taken == 0 && self.total.rejected > 0 {
             ReaderState::RejectsAll
-        } else if self.total.taken == 0 && self.came_too_late {
-            ReaderState::CameTooLate
+        } else if self.total.taken == 0 && self.sent_too_early {
+            ReaderState::SentTooEarly
         } else if self.is_unconfirmed {
             ReaderState::Unconfirmed
         } else if self.total.taken == 0 {
@@ -240,7 +241,7 @@ impl ReaderState {
         match self {
             Unmatched | Halted(_) | Stuck | Expired => Verdict::No,
             Losing | Slow => Verdict::Partly,
-            CameTooLate | RejectsAll | Unconfirmed | NothingYet | Resting => Verdict::CannotTell,
+            SentTooEarly | RejectsAll | Unconfirmed | NothingYet | Resting => Verdict::CannotTell,
             TakesNewest | SkippedEarlier | Late => Verdict::YesBut,
             TakesAll => Verdict::Yes,
         }
@@ -295,7 +296,7 @@ pub enum CallState {
 
 impl Call {
     pub fn state(&self) -> CallState {
-        let longest_answer = self.handled.filter(|it| it.is_exact).map_or(0, |it| it.longest);
+        let longest_answer = self.handled.filter(|it| it.has_exact_time).map_or(0, |it| it.longest);
         let is_overdue = !self.is_untaken && self.unanswered_for.is_some_and(|age| is_stuck(age, longest_answer));
         let is_first_response_unread = self.answered == 1 && self.response_waited.is_some();
         if let Some(halt) = self.halt {
@@ -429,7 +430,7 @@ mod tests {
 
     #[test]
     fn a_service_that_always_takes_long_is_not_overdue() {
-        let handled = Some(Durations { median: 5 * SECOND, longest: 5 * SECOND, is_exact: true });
+        let handled = Some(Durations { median: 5 * SECOND, longest: 5 * SECOND, has_exact_time: true });
         let call =
             Call { sent: 2, answered: 1, received: Some(1), unanswered_for: Some(4 * SECOND), ..Call::default() };
         assert_eq!([call.state(), Call { handled, ..call }.state()], [CallState::Unanswered, CallState::Completes]);

@@ -80,7 +80,7 @@ pub struct Durations {
     pub median: u64,
     pub longest: u64,
     /// False: these are upper bounds.
-    pub is_exact: bool,
+    pub has_exact_time: bool,
 }
 
 /// The work that has taken most of the time of a reader's threads.
@@ -94,7 +94,7 @@ pub struct DominantWork {
     /// Whether the thread is in that longest span now.
     pub is_running: bool,
     /// False: the thread may have been idle for a part of the time.
-    pub is_exact: bool,
+    pub has_exact_time: bool,
 }
 
 /// How a thread of an executor has spent the time of the measurement, in percent.
@@ -105,7 +105,7 @@ pub struct Load {
     /// The part of `busy` that belongs to no subscription, service or client.
     pub unattributed: f64,
     /// False: these are upper bounds.
-    pub is_exact: bool,
+    pub has_exact_time: bool,
     /// `busy` is mostly time in which the thread has waited for a CPU.
     pub waits_for_cpu: bool,
 }
@@ -150,7 +150,9 @@ impl Thread {
     /// The spans in which the thread has worked, or may have. Inexact `Other` spans of a pool thread are excluded,
     /// because such a thread also idles outside the wait set.
     fn work(&self) -> impl Iterator<Item = &Span> {
-        self.spans.iter().filter(|span| span.is_exact || span.work != Work::Other || self.waiting != Waiting::InTurns)
+        self.spans
+            .iter()
+            .filter(|span| span.has_exact_time || span.work != Work::Other || self.waiting != Waiting::InTurns)
     }
 
     fn load(&self, from: u64) -> Option<Load> {
@@ -162,7 +164,7 @@ impl Thread {
             thread: self.id,
             busy: percent(|_| true),
             unattributed: percent(|span| span.work == Work::Other),
-            is_exact: percent(|span| !span.is_exact) < 1.0,
+            has_exact_time: percent(|span| !span.has_exact_time) < 1.0,
             waits_for_cpu: self.starved_run_time.is_some(),
         })
     }
@@ -216,7 +218,7 @@ impl Timing {
                 thread.spans.extend(spans(run, waiting, end));
             }
             if let Some(span) = thread.spans.last_mut().filter(|span| span.is_open) {
-                span.is_exact &= log.state != ThreadState::Unknown;
+                span.has_exact_time &= log.state != ThreadState::Unknown;
             }
             // Blame the CPU only if the thread was runnable for over half of its work, and not mostly asleep or in I/O.
             let worked: u64 = thread.work().map(|span| span.length_after(from)).sum();
@@ -227,10 +229,10 @@ impl Timing {
         // If every earlier end of a callback was observed, then its open span is really still running, and is exact.
         let mut end_is_observable: BTreeMap<Work, bool> = BTreeMap::new();
         for span in threads.iter().flat_map(|thread| &thread.spans).filter(|span| !span.is_open) {
-            *end_is_observable.entry(span.work).or_insert(span.work != Work::Other) &= span.is_exact;
+            *end_is_observable.entry(span.work).or_insert(span.work != Work::Other) &= span.has_exact_time;
         }
         for span in threads.iter_mut().filter_map(|thread| thread.spans.last_mut()).filter(|span| span.is_open) {
-            span.is_exact |= end_is_observable.get(&span.work) == Some(&true);
+            span.has_exact_time |= end_is_observable.get(&span.work) == Some(&true);
         }
         Timing { threads, from }
     }
@@ -250,11 +252,11 @@ impl Timing {
     pub fn callback(&self, slot: u16) -> Option<Durations> {
         let mut calls: Vec<&Span> =
             self.spans().filter(|span| span.work == Work::Callback(slot) && !span.is_open).collect();
-        let is_exact = calls.iter().any(|call| call.is_exact);
-        calls.retain(|call| call.is_exact == is_exact);
+        let has_exact_time = calls.iter().any(|call| call.has_exact_time);
+        calls.retain(|call| call.has_exact_time == has_exact_time);
         let since = calls.iter().map(|call| call.end).max()?.min(self.from);
         let lengths: Vec<u64> = calls.iter().filter(|call| call.end >= since).map(|call| call.length()).collect();
-        Some(Durations { longest: *lengths.iter().max()?, median: median(lengths)?, is_exact })
+        Some(Durations { longest: *lengths.iter().max()?, median: median(lengths)?, has_exact_time })
     }
 
     /// The duration of the longest completed work on a reader's threads.
@@ -269,20 +271,20 @@ impl Timing {
         let concurrent = self.concurrent_with(slot);
         for thread in self.threads_of(slot) {
             // Unattributed work of another thread explains the delay only if its duration is exact.
-            let is_relevant = |span: &&Span| span.is_exact || span.work != Work::Other || thread.serves(slot);
+            let is_relevant = |span: &&Span| span.has_exact_time || span.work != Work::Other || thread.serves(slot);
             for span in
                 thread.work().filter(|span| span.end > from && !concurrent.contains(&span.work)).filter(is_relevant)
             {
-                by_work.entry((span.work, span.is_exact)).or_default().push(span);
+                by_work.entry((span.work, span.has_exact_time)).or_default().push(span);
             }
         }
-        let candidates = by_work.into_iter().filter_map(|((work, is_exact), spans)| {
+        let candidates = by_work.into_iter().filter_map(|((work, has_exact_time), spans)| {
             let longest = spans.iter().max_by_key(|span| span.length())?;
             let total = spans.iter().map(|span| span.length_after(from)).sum();
-            Some(DominantWork { work, total, longest: longest.length(), is_running: longest.is_open, is_exact })
+            Some(DominantWork { work, total, longest: longest.length(), is_running: longest.is_open, has_exact_time })
         });
         // An upper bound has to be much larger than a measured time to be the better explanation.
-        candidates.max_by_key(|it| if it.is_exact { it.total } else { it.total / 2 })
+        candidates.max_by_key(|it| if it.has_exact_time { it.total } else { it.total / 2 })
     }
 
     /// The callbacks during which a reader's own callback has begun. They are in another callback group.
@@ -290,7 +292,7 @@ impl Timing {
         let own = Work::Callback(slot);
         let begins: BTreeSet<u64> = self.spans().filter(|span| span.work == own).map(|span| span.begin).collect();
         let is_around = |span: &&Span| begins.range(span.begin + 1..).next().is_some_and(|begin| *begin < span.end);
-        let callbacks = self.spans().filter(|span| span.is_exact && ![own, Work::Other].contains(&span.work));
+        let callbacks = self.spans().filter(|span| span.has_exact_time && ![own, Work::Other].contains(&span.work));
         callbacks.filter(is_around).map(|span| span.work).collect()
     }
 
@@ -323,8 +325,8 @@ impl Timing {
         if lengths.iter().sum::<u64>() < thread.observed / 2 {
             return None;
         }
-        let is_exact = rounds.iter().all(|span| span.is_exact);
-        Some(Durations { longest: *lengths.iter().max()?, median: median(lengths)?, is_exact })
+        let has_exact_time = rounds.iter().all(|span| span.has_exact_time);
+        Some(Durations { longest: *lengths.iter().max()?, median: median(lengths)?, has_exact_time })
     }
 
     pub fn usual_gap(&self, slot: u16) -> Option<u64> {
@@ -359,7 +361,7 @@ impl Timing {
     /// The still-running work that blocks a publisher's thread. `None` if that work itself publishes repeatedly.
     pub fn holding_up(&self, slot: u16) -> Option<DominantWork> {
         let thread = self.thread_of_sender(slot)?;
-        let span = thread.spans.last().filter(|span| span.is_open && span.is_exact)?;
+        let span = thread.spans.last().filter(|span| span.is_open && span.has_exact_time)?;
         let length = span.length();
         let sends = span.sends.iter().filter(|send| send.subject == slot).count();
         (sends <= 1).then_some(DominantWork {
@@ -367,7 +369,7 @@ impl Timing {
             total: length,
             longest: length,
             is_running: true,
-            is_exact: true,
+            has_exact_time: true,
         })
     }
 
@@ -398,7 +400,7 @@ impl Timing {
             let earlier = &takes[..takes.partition_point(|span| span.begin <= send.time)];
             let around = earlier.iter().rfind(|span| span.end >= send.time && span.sends.contains(send));
             if let Some(span) = around.or(earlier.last()) {
-                delays.entry(around.is_some() && span.is_exact).or_default().push(send.time - span.begin);
+                delays.entry(around.is_some() && span.has_exact_time).or_default().push(send.time - span.begin);
             }
         }
         let (is_in_callback, delays) = delays.into_iter().max_by_key(|(_, delays)| delays.len())?;
@@ -428,7 +430,7 @@ mod tests {
         let timing = timing(&["wait@1 take1@2 take2@3 find take1@40 take2@41 wait@80", "wait@1 take3@2 wait@99"]);
         let dominant_work = timing.dominant_work(1, 0).expect("a cause");
         assert_eq!((dominant_work.work, dominant_work.total, dominant_work.longest), (Work::Callback(2), 76, 39));
-        assert_eq!(timing.callback(1), Some(Durations { median: 1, longest: 1, is_exact: true }));
+        assert_eq!(timing.callback(1), Some(Durations { median: 1, longest: 1, has_exact_time: true }));
         assert_eq!(
             Vec::from_iter(timing.loads(|work| work == Work::Callback(1)).iter().map(|load| load.busy.round())),
             [79.0]
@@ -442,7 +444,7 @@ mod tests {
         assert_eq!(pool.dominant_work(1, 0).map(|it| it.work), Some(Work::Callback(2)));
         assert_eq!(pool.callback(1).map(|it| it.longest), Some(1));
         let quiet = timing(&["wait5@1 take1@2 trigger7@9", "wait5@2"]);
-        assert_eq!(quiet.callback(1), Some(Durations { median: 7, longest: 7, is_exact: true }));
+        assert_eq!(quiet.callback(1), Some(Durations { median: 7, longest: 7, has_exact_time: true }));
         assert_eq!(quiet.dominant_work(1, 10), None, "the first thread is idle");
     }
 
@@ -476,7 +478,7 @@ mod tests {
     #[test]
     fn the_sleep_of_a_polling_loop_is_never_exact() {
         let polling = timing(&["poll@0 poll@1 take1@2 take2@3 poll@10 take1@11 poll@20 take1@21"]);
-        assert_eq!(polling.dominant_work(1, 21).map(|it| it.is_exact), Some(false));
+        assert_eq!(polling.dominant_work(1, 21).map(|it| it.has_exact_time), Some(false));
     }
 
     #[test]
@@ -506,12 +508,12 @@ mod tests {
 
     #[test]
     fn a_thread_that_has_ended_does_not_hang_and_one_of_another_container_may() {
-        let is_exact = |state, text| {
+        let has_exact_time = |state, text| {
             let log = ThreadLog { state, runs: vec![events(text)], ..ThreadLog::default() };
-            Timing::new(&[log], 0, 100).dominant_work(1, 10).map(|it| it.is_exact)
+            Timing::new(&[log], 0, 100).dominant_work(1, 10).map(|it| it.has_exact_time)
         };
-        assert_eq!(is_exact(ThreadState::Ended, "wait@1 take1@2 send9@3"), None);
-        assert_eq!(is_exact(ThreadState::Unknown, "wait@1 take1@2 send9@3"), Some(false));
-        assert_eq!(is_exact(ThreadState::Unknown, "wait@1 take1@2 wait@3 take1@4"), Some(true));
+        assert_eq!(has_exact_time(ThreadState::Ended, "wait@1 take1@2 send9@3"), None);
+        assert_eq!(has_exact_time(ThreadState::Unknown, "wait@1 take1@2 send9@3"), Some(false));
+        assert_eq!(has_exact_time(ThreadState::Unknown, "wait@1 take1@2 wait@3 take1@4"), Some(true));
     }
 }

@@ -38,7 +38,7 @@ pub struct Span {
     pub begin: u64,
     pub end: u64,
     /// False: the work may have ended earlier.
-    pub is_exact: bool,
+    pub has_exact_time: bool,
     /// The work is still running, and `end` is the time of the measurement.
     pub is_open: bool,
     /// What the thread has sent in this time.
@@ -111,9 +111,9 @@ fn ends_with_callback(steps: &[Event]) -> bool {
     steps.iter().filter(|event| event.step == Step::Trigger && event.subject == last.subject).count() % 2 == 0
 }
 
-fn span(work: Work, steps: &[Event], end: u64, is_exact: bool, is_open: bool) -> Span {
+fn span(work: Work, steps: &[Event], end: u64, has_exact_time: bool, is_open: bool) -> Span {
     let sends = steps.iter().filter(|event| event.step == Step::Send).copied().collect();
-    Span { work, begin: steps[0].time, end, is_exact, is_open, sends }
+    Span { work, begin: steps[0].time, end, has_exact_time, is_open, sends }
 }
 
 /// The position of the trigger with which the executor has ended the work that begins with `steps[0]`.
@@ -151,7 +151,7 @@ pub(super) mod tests {
     fn found(text: &str, waiting: Waiting) -> String {
         let describe = |span: Span| {
             let work = if let Work::Callback(slot) = span.work { slot.to_string() } else { "other".into() };
-            let bound = if span.is_exact { "" } else { "<" };
+            let bound = if span.has_exact_time { "" } else { "<" };
             format!("{work}:{}-{bound}{}{}", span.begin, span.end, if span.is_open { ".." } else { "" })
         };
         Vec::from_iter(spans(&events(text), waiting, Some(100)).into_iter().map(describe)).join(" ")

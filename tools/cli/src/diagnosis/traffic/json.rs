@@ -44,11 +44,11 @@ fn receiver(r: &ReceiverTraffic) -> Value {
 }
 
 pub fn durations(durations: Durations) -> Value {
-    json!({"median_ns": durations.median, "longest_ns": durations.longest, "exact": durations.is_exact})
+    json!({"median_ns": durations.median, "longest_ns": durations.longest, "exact": durations.has_exact_time})
 }
 
 pub fn threads(loads: &[Load]) -> Value {
-    let thread = |load: &Load| json!({"id": load.thread, "busy_percent": load.busy, "unattributed_percent": load.unattributed, "exact": load.is_exact, "waits_for_cpu": load.waits_for_cpu});
+    let thread = |load: &Load| json!({"id": load.thread, "busy_percent": load.busy, "unattributed_percent": load.unattributed, "exact": load.has_exact_time, "waits_for_cpu": load.waits_for_cpu});
     loads.iter().map(thread).collect()
 }
 

@@ -6,7 +6,7 @@ use super::written::{self, five, Mode};
 use nix::sys::signal::Signal;
 use serde_json::{json, Value};
 use shoal_registry::Observer;
-use shoal_rmw::tools::Place;
+use shoal_rmw::tools::DomainLocation;
 use shoal_rmw::{graph, Durability, Kind, Node, Publisher, Qos, Reliability};
 use shoal_test_support::until;
 use std::time::{Duration, Instant};
@@ -78,7 +78,7 @@ fn publishers_that_end_before_the_recorder_finds_them_are_recorded_and_then_leav
             }
         });
         recorder.ask("split");
-        let Place { root, access } = Place::from_environment().expect("a place");
+        let DomainLocation { root, access } = DomainLocation::from_environment().expect("a place");
         let observer = Observer::open(&root, access, &robot.domain.to_string()).expect("the domain");
         let usage = || observer.usage().slots;
         until("the ended publishers leave", || graph::entries(robot.node.context()).is_ok() && usage() < 20);
