@@ -43,7 +43,7 @@ const CALM: Duration = Duration::from_secs(3);
 /// How many containers can be paused at a time.
 const MAX_PAUSED_CONTAINERS: usize = 4;
 
-/// For so many ns, a publisher keeps the small share that it got while the memory was short.
+/// For this many ns, a publisher keeps the small share that it got while the memory was short.
 const RECHECK: u64 = 100_000_000;
 
 struct Storm<'a> {

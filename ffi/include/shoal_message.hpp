@@ -360,7 +360,7 @@ private:
   Shown shown_ = Shown::Nothing;
   /// The other fields when `*` has last returned the frame.
   std::unique_ptr<MessageT> shown_fields_ = std::make_unique<MessageT>();
-  /// The user has got a pointer to the elements of the frame since the last `*`.
+  /// The user has obtained a pointer to the elements of the frame since the last `*`.
   bool is_written_ = false;
   /// The user has called `->` since the last `*` or data(), and so may have cleared the empty vector.
   bool is_exposed_ = false;

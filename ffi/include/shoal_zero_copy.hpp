@@ -54,7 +54,7 @@ public:
   /// Whether a failed publish has taken the lent array away.
   bool is_lost() const { return lent_ > 0 && message_.data.data() == nullptr; }
 
-  /// Whether the array is lent, and has room for so many elements.
+  /// Whether the array is lent, and has room for this many elements.
   bool has_room_for(size_t size) const { return lent_ > 0 && size <= lent_ && !is_lost(); }
 
   /// Whether subscriptions may be reading the array.

@@ -13,7 +13,7 @@ _CHANNELS = {"mono": 1, "rgb": 3, "bgr": 3, "rgba": 4, "bgra": 4,
 #: Two bytes for each pixel: its brightness, and half of the colour that it shares with its neighbour.
 _YUV = ("yuv422", "yuv422_yuy2", "uyvy", "yuyv")
 
-#: Planar encodings store the colours after the brightness of all pixels. Each has so many rows for two pixel rows.
+#: Planar encodings store the colours after the brightness of all pixels. Each has this many rows per two pixel rows.
 _PLANES = {"nv12": 3, "nv21": 3, "nv24": 6}
 
 

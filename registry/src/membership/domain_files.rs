@@ -57,7 +57,7 @@ pub(crate) struct Entered {
     pub(crate) arrival: Arrival,
 }
 
-/// How a process has come into its domain.
+/// How a process has joined its domain.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Arrival {
     Joined,

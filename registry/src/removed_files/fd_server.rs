@@ -101,7 +101,7 @@ fn serve(registry: &Weak<Registry>) {
         let request = receive_files(&*socket);
         let Some(registry) = registry.upgrade() else { return };
         if let Ok(Some([newcomer])) = request {
-            // The newcomer may have got its answer from another keeper already.
+            // The newcomer may have received its answer from another keeper already.
             let _ = Keeper::of(&registry).answer(&newcomer);
         }
         FileCheck::of(&registry).check_files();

@@ -71,7 +71,7 @@ fn ask_keepers(dir: &DomainDir) -> Option<Files> {
         // The socket of a killed process refuses the request.
         let _ = dir.connect(name).and_then(|keeper| send_files(keeper, [theirs.as_fd()]));
     }
-    // The wait ends at once if no keeper has got the request, or when all have dropped it.
+    // The wait ends at once if no keeper has received the request, or when all have dropped it.
     drop(theirs);
     let end = Instant::now() + ANSWER_TIMEOUT;
     loop {

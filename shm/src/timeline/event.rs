@@ -116,7 +116,7 @@ impl Stall {
     /// running an executor's callback.
     pub(super) fn word(difference: u64, mut earlier: impl Iterator<Item = u64>) -> Option<u64> {
         // Search backwards for the event that began the work. Skip sends and triggers, which happen inside a callback,
-        // and `Find` and `Both`, which have no time and so may have come after the gap.
+        // and `Find` and `Both`, which have no time and so may have happened after the gap.
         let is_within_work =
             |word| matches!(Step::of_word(word), Some(Step::Send | Step::Trigger | Step::Find | Step::Both));
         let first = earlier.find(|word| !is_within_work(*word))?;

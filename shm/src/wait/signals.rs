@@ -133,7 +133,7 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, context: *mut c_voi
     match ORIGINAL.get(signal as usize).map_or(libc::SIG_IGN, |original| original.load(Ordering::Relaxed)) {
         libc::SIG_IGN => {}
         libc::SIG_DFL => raise_with_default_action(signal),
-        // SAFETY: the arguments are those that the handler would have got without ours.
+        // SAFETY: the arguments are those that the handler would have received without ours.
         handler if handler & WITH_INFO != 0 => unsafe {
             std::mem::transmute::<usize, InfoHandler>(handler & !WITH_INFO)(signal, info, context);
         },

@@ -53,7 +53,7 @@ pub(crate) struct ReclaimState {
     is_reaper_stuck: AtomicBool,
 }
 
-/// Whether the time `next` has come. If so, sets it to `period` from now.
+/// Whether the time `next` has been reached. If so, sets it to `period` from now.
 fn is_due(next: &AtomicU64, period: u64) -> bool {
     let now = mono_ns();
     let is_due = next.load(Ordering::Relaxed) <= now;

@@ -224,7 +224,7 @@ impl State {
 mod tests {
     use super::*;
 
-    /// How many of so many messages a subscription is invited to, if each invitation has this result.
+    /// How many of this many messages a subscription is invited to, if each invitation has this result.
     fn invitations(state: &mut State, messages: usize, result: BufferUse) -> usize {
         let take = |_: &usize| {
             let is_invited = state.wants_invitation;
@@ -255,7 +255,7 @@ mod tests {
         assert_eq!((0..176).filter(take).count(), 14);
     }
 
-    /// How many of 100 blocks a thread copies, if it waits and copies for so many nanoseconds for each.
+    /// How many of 100 blocks a thread copies, if it waits and copies for this many nanoseconds for each.
     fn blocks_copied(wait: u64, copy: u64) -> usize {
         let mut budget = WaitBudget::new();
         let is_copied = |_: &usize| {

@@ -126,7 +126,7 @@ impl SlowWait {
     }
 
     /// Polls `found` for as long as the thread's budget allows, but not beyond the wait's own `end`. Returns whether
-    /// `found` returned true or `end` has come. Otherwise the caller sleeps.
+    /// `found` returned true or `end` was reached. Otherwise the caller sleeps.
     #[inline]
     pub fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
         let poll_time = poll_time();

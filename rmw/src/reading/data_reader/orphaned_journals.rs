@@ -71,7 +71,7 @@ fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<Fil
         if !is_same_type || lacks_reliability {
             return Ok(());
         }
-        // Scan the registry again: a publisher that has come since the last scan may have written some of these
+        // Scan the registry again: a publisher that has joined since the last scan may have written some of these
         // messages.
         queue.scan().if_changed();
         if let Some(last) = last.filter(|_| !has_source(&queue.sources, id)) {

@@ -102,7 +102,7 @@ impl Streams {
     #[inline(never)]
     fn record_events_slow(&mut self, sources: &Sources, source: &Source) {
         self.record_days(&sources.registry, source, source.taken());
-        // The ending is loaded first, because the last sample may have come since the caller checked for samples.
+        // The ending is loaded first, because the last sample may have arrived since the caller checked for samples.
         let ending = ending_of(&sources.registry, source);
         if let Some(ending) = ending.filter(|_| !self.is_full() && !sources.has_unread(source)) {
             self.recorded.insert(source.id, Recorded::End);

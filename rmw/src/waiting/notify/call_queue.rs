@@ -89,7 +89,7 @@ impl CallQueue {
 mod tests {
     use super::*;
 
-    /// The keys and totals of the calls for entries with so many unreported arrivals, and with these known times.
+    /// The keys and totals of the calls for entries with this many unreported arrivals, and with these known times.
     fn calls(entries: &[(u64, &[u64])]) -> Vec<(CallbackKey, u64)> {
         let mut call_queue = CallQueue::default();
         call_queue.begin_round(0, 100);

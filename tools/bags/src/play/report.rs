@@ -55,12 +55,12 @@ pub struct PlayReport {
     pub unsent: Vec<(String, u64, String)>,
     /// How many subscriptions had not taken every message when `wait_for_acked` ran out.
     pub behind: usize,
-    /// The reliable subscriptions that have not got every message.
+    /// The reliable subscriptions that have not received every message.
     pub undelivered: Vec<Undelivered>,
 }
 
-/// A reliable subscription that has not got every message of its topic when the playback ends. Messages that its own
-/// KEEP_LAST history has replaced do not count.
+/// A reliable subscription that has not received every message of its topic when the playback ends. Messages that its
+/// own KEEP_LAST history has replaced do not count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Undelivered {
     /// The topic.

@@ -124,7 +124,7 @@ impl Reader {
         let expected = report.newest.expected;
         // Cyclone DDS sends such an empty acknowledgement to request a first heartbeat.
         let is_preemptive = expected == 1 && report.newest.requested.is_empty();
-        // Ignore an acknowledgement that is older than the last one. It has come over a second, slower path.
+        // Ignore an acknowledgement that is older than the last one. It has arrived over a second, slower path.
         if !is_preemptive && self.acknowledged <= Some(expected - 1) {
             self.link.on_report(&report);
             self.acknowledged = Some(expected - 1);

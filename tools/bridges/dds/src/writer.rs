@@ -36,7 +36,7 @@ pub(crate) trait Writer: Send {
     /// knows. A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
     fn write(&mut self, message: &Payload, timestamp: i64, readers: &[Guid]) -> Result<()>;
     fn route(&self, reader: &Guid) -> Route;
-    /// An address from which datagrams of the reader have come.
+    /// An address from which datagrams of the reader have arrived.
     fn host(&self, reader: &Guid) -> Option<IpAddr>;
     /// For each host whose link is behind: how many messages the send queues skipped during the last write.
     fn skipped(&self) -> BTreeMap<IpAddr, u64>;

@@ -49,7 +49,7 @@ pub(crate) struct Delivery {
     pub(crate) stream_info: StreamInfo,
     /// The position of the last entry. `None`: no entry has arrived yet.
     pub(crate) position: Option<Position>,
-    /// How far earlier proxies of the stream have come. Only newer subscriptions count losses up to there.
+    /// The position that earlier proxies of the stream reached. Only newer subscriptions count losses up to there.
     pub(crate) earlier: Watermark,
     /// The last dropped message that was counted. This keeps a retried entry from counting its losses again.
     last_dropped: u64,

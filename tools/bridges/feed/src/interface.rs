@@ -27,7 +27,7 @@ pub struct LocalSubscription {
     pub demand: Option<Demand>,
 }
 
-/// How far earlier proxies of a stream have come.
+/// The position that earlier proxies of a stream reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermark {
     /// They have published the messages up to this one, or have counted them as lost.

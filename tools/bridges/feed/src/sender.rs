@@ -354,7 +354,7 @@ impl FeedSender {
     ) -> Result<Option<Time>> {
         self.detect_work_queue(step.stream)?;
         if self.is_open && self.window.is_overdue(step.now, MAX_RETRY) {
-            // No receipt has come for long, so offer again. A bridge on the way that enforces access rules drops the
+            // A receipt is long overdue, so offer again. A bridge on the way that enforces access rules drops the
             // entries of a feed whose offer it has not seen.
             self.offer_again();
         }

@@ -185,7 +185,7 @@ unsafe extern "C" fn recvmsg(socket: c_int, header: *mut MsgHdr, flags: c_int) -
     }
 }
 
-/// Transfers messages one by one, until `transfer` fails or the time `until` has come. `transfer` gets each index.
+/// Transfers messages one by one, until `transfer` fails or the time `until` is reached. `transfer` gets each index.
 unsafe fn each_message(
     entries: *mut MmsgHdr,
     count: c_uint,

@@ -165,7 +165,7 @@ fn describe(call: &Call) -> &'static str {
 pub struct Crashes {
     /// The last name of each process. The parent learns of a crash only after the process has left the run.
     pub names: HashMap<Pid, String>,
-    /// The processes that have got SIGINT or SIGTERM. Many correct nodes then exit with an error.
+    /// The processes that have received SIGINT or SIGTERM. Many correct nodes then exit with an error.
     pub stopping: HashSet<Pid>,
     faults: Vec<String>,
     errors: Vec<String>,

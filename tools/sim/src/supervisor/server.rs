@@ -38,7 +38,7 @@ pub struct Server<'a> {
     pub external_io: ExternalIo<'a>,
     page: File,
     process_list: PathBuf,
-    /// How many instant calls have come in a row.
+    /// How many instant calls were made in a row.
     instant_calls: u32,
     /// The programs that have been reported for a loop that only reads a clock.
     busy_waiters: HashSet<String>,

@@ -37,7 +37,7 @@ impl<'a> TimedOptions<'a> {
         self.kills.last().map_or(NEVER, |target| START + target.time)
     }
 
-    /// Applies the options whose time has come.
+    /// Applies the options that are due.
     pub fn apply_due(&mut self, world: &mut World, signals: &mut Signals) -> Result<(), Error> {
         if let Some(target) = self.debug.take_if(|target| START + target.time <= world.now()) {
             let pid = self.find(world, "--debug", target)?;
@@ -52,7 +52,7 @@ impl<'a> TimedOptions<'a> {
         Ok(())
     }
 
-    /// An error for each option whose time has not come.
+    /// An error for each option whose time was not reached.
     pub fn missed(&self) -> Vec<Error> {
         let targets =
             self.kills.iter().map(|target| ("--kill", *target)).chain(self.debug.map(|target| ("--debug", target)));

@@ -61,7 +61,7 @@ impl Timers {
         self.timers.iter().map(|timer| timer.setting.at).min().unwrap_or(NEVER)
     }
 
-    /// Fires the timers whose time has come, and forgets those whose owners are gone.
+    /// Fires the timers that are due, and forgets those whose owners are gone.
     pub fn fire(&mut self, world: &World, signals: &mut Signals) {
         let now = world.now();
         self.timers.retain_mut(|Timer { setting, on_expiry, .. }| {

@@ -60,7 +60,7 @@ pub fn owner_of_awaited_mutex(world: &World, id: ThreadId) -> Option<ThreadId> {
     (world.members.threads[&owner].pid == thread.pid).then_some(owner)
 }
 
-/// A line for each process, and one for each node that has never got a message of a subscription.
+/// A line for each process, and one for each node that has never received a message of a subscription.
 pub fn describe_waits(world: &World) -> String {
     let mut text = String::new();
     let endpoints = || world.members.processes.values().flat_map(|process| process.info.endpoints.values());

@@ -149,7 +149,7 @@ impl Log {
         discounted
     }
 
-    /// Whether a bridge has got this message or a later one.
+    /// Whether a bridge has received this message or a later one.
     pub(super) fn has_passed(&self, bridge: BridgeKind, timestamp: i64) -> bool {
         self.last_timestamp(bridge) >= Some(timestamp) || self.messages.iter().any(|it| it.timestamp == timestamp)
     }

@@ -26,7 +26,7 @@ pub type JoinPoints<Id> = BTreeMap<Id, u64>;
 
 /// A local publisher, as the relays of its topic see it.
 pub struct LocalPublisher<Id> {
-    /// How far the publisher has come.
+    /// How much the publisher has sent so far.
     pub progress: PublisherProgress,
     /// The publisher's QoS profile.
     pub qos: Qos,

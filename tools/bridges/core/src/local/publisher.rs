@@ -39,7 +39,7 @@ pub enum Unpublished {
 pub enum Affected {
     /// All subscriptions.
     All,
-    /// The transient-local subscriptions that have joined after this time. The others have got or counted the message.
+    /// The transient-local subscriptions that joined after this time. The others received or counted the message.
     JoinedAfter(Time),
 }
 
@@ -72,7 +72,7 @@ pub struct ProxyPublisher {
     /// The quota `memory` has forced the proxy to keep fewer messages than its QoS asks for.
     is_history_limited: bool,
     gaps: Gaps,
-    /// The publisher keeps its messages by key. `None`: no message has come yet.
+    /// The publisher keeps its messages by key. `None`: no message has arrived yet.
     is_keyed: Option<bool>,
     max_age: Option<Duration>,
     /// A failure to publish was logged, and no message has been published since.
@@ -141,7 +141,7 @@ impl ProxyPublisher {
         }
     }
 
-    /// Logs and records a message whose bytes have not come, because it exceeds the quota `message`.
+    /// Logs and records a message whose bytes have not arrived, because it exceeds the quota `message`.
     pub fn report_too_long(&self, length: usize) {
         self.account.report(Excess::Message, &self.endpoint.name, length);
     }
@@ -166,7 +166,7 @@ impl ProxyPublisher {
         Some(room)
     }
 
-    /// Finds the key fields of the type when the first message has come. A subscription exists by then, and has
+    /// Finds the key fields of the type when the first message arrives. A subscription exists by then, and has
     /// described them.
     fn find_keys(&mut self) {
         if self.is_keyed.is_some() {
@@ -321,7 +321,7 @@ impl ProxyPublisher {
         Traffic::dropped(count)
     }
 
-    /// Counts messages as lost, for the subscriptions that would have got them.
+    /// Counts messages as lost, for the subscriptions that would have received them.
     pub fn give_up(&mut self, count: u64, affected: Affected) -> Traffic {
         match affected {
             Affected::All => self.count_lost(count),

@@ -66,7 +66,7 @@ pub trait Queue: Send {
 
 /// The stream of a publisher in shared memory.
 pub struct Ring<'a> {
-    /// How far the publisher has come.
+    /// How much the publisher has sent so far.
     pub progress: &'a PublisherProgress,
     /// Any relay that matches the publisher.
     pub relay: &'a Relay,

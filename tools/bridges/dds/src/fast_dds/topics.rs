@@ -53,7 +53,7 @@ fn with_timestamp<T>(timestamp: i64, write: impl FnOnce() -> T) -> T {
     result
 }
 
-/// The addresses from which datagrams of these readers have come.
+/// The addresses from which datagrams of these readers have arrived.
 fn hosts_of<'a>(readers: impl IntoIterator<Item = &'a Guid>) -> HashSet<IpAddr> {
     let peers = ACKNOWLEDGEMENTS.lock();
     readers.into_iter().filter_map(|reader| peers.addresses(reader.participant())).flatten().copied().collect()

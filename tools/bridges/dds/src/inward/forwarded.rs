@@ -33,7 +33,7 @@ pub(super) fn depth_for(sequence: u64, length: usize) -> u32 {
 pub(super) struct ForwardedHistory {
     /// The messages of which it is not known yet whether they are history, and when each arrived.
     undecided: Vec<(Time, Relayed, Payload)>,
-    /// The number of the first message that the proxy has got.
+    /// The number of the first message that the proxy has received.
     first: Option<u64>,
 }
 

@@ -5,7 +5,7 @@
 //! of a writer needs a new origin. But a latched writer that only resends its history, after an outage or to a
 //! restarted bridge, has to keep its origin. The source timestamps show which of the two has happened.
 //!
-//! The same record keeps how far the subscriptions had got, so that a later proxy can count the losses in between.
+//! The same record keeps what the subscriptions last received, so that a later proxy can count the losses since then.
 
 use crate::checkpoint::{Checkpoint, Section};
 use crate::entity::{Guid, SampleInfo};
@@ -69,7 +69,7 @@ impl Incarnation {
         }
     }
 
-    /// The last message that the volatile subscriptions of an earlier proxy have got, if they want more.
+    /// The last message that the volatile subscriptions of an earlier proxy have received, if they want more.
     pub(super) fn last_live(&self) -> Option<u64> {
         (self.record.is_wanted && self.record.last_live > 0).then_some(self.record.last_live)
     }

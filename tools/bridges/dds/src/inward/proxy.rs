@@ -382,7 +382,7 @@ impl Proxy {
             self.resumes_after = self.resumes_after.map(|last| last + missed);
             self.count_lost(now, missed, INTERRUPTED);
         }
-        // The messages in between may have come as history, which volatile subscriptions skip.
+        // The messages in between may have arrived as history, which volatile subscriptions skip.
         let Some(last) = self.resumes_after.take_if(|_| is_volatile) else { return };
         let missed = sequence.saturating_sub(last + 1 + self.attribution.ahead_before(sequence));
         self.count(now, Traffic::dropped(missed), INTERRUPTED);

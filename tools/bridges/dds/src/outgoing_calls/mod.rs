@@ -90,7 +90,7 @@ pub(crate) struct OutgoingCalls {
     mirrors: HashMap<Gid, ClientMirror>,
     /// Grouped by their names in the domain.
     open: RecordedCalls<Guid>,
-    /// The services that have come back after an interruption with calls pending, and when.
+    /// The services that have returned after an interruption with calls pending, and when.
     returned: HashMap<Arc<str>, Time>,
     /// The goals that were open when one of several servers left, and until when another server may still answer them.
     pending_goals: HashMap<CallId, Time>,

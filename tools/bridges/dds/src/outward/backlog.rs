@@ -67,7 +67,7 @@ impl Backlog {
         writer.restrict_next(recipients);
     }
 
-    /// Call this when a reader has got its proxy, which is a while after it has matched the writer.
+    /// Call this when a reader's proxy has been created, which is a while after the reader has matched the writer.
     pub(super) fn add_reader(&mut self, writer: &dyn Writer, reader: Guid, relay: &Relay) {
         if let Some((_, recipients)) = &mut self.last {
             recipients.add(reader, is_latched(relay));

@@ -96,7 +96,7 @@ pub(super) struct LingeringWriters {
     entries: Vec<Entry>,
     /// When a reader has last matched or left a writer whose history should have ended.
     last_match: Option<Time>,
-    /// A latched reader has got its proxy since the last [`expire`](Self::expire).
+    /// A proxy was created for a latched reader since the last [`expire`](Self::expire).
     pub(super) has_new_reader: bool,
 }
 

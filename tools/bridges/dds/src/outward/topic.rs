@@ -158,7 +158,7 @@ impl Topic {
         self.outbound.relays.values().map(Waitable::Relay).chain([Waitable::Guard(&self.wake_up)])
     }
 
-    /// Applies the main loop's changes, and reads how far the publishers have come.
+    /// Applies the main loop's changes, and reads the progress of the publishers.
     pub(super) fn update(&mut self, now: Time) -> Result<()> {
         self.apply_changes()?;
         let Outbound { relays, publications, .. } = &mut self.outbound;
@@ -170,7 +170,7 @@ impl Topic {
             }
             crosses
         });
-        // A writer that was just found may have come with a prefetch relay, whose history has to be written first.
+        // A writer that was just found may have been added with a prefetch relay, whose history has to be written first.
         self.apply_changes()?;
         self.outbound.report_losses(now, &self.state.topic, &self.state.counter);
         if self.has_ended {

@@ -28,7 +28,7 @@ pub(super) struct Verdict {
 /// DDS would send it to them as new messages. So the first transmission is dropped, and the volatile readers get a GAP,
 /// by which a writer declares messages irrelevant. The reliable latched readers request the history after a heartbeat.
 ///
-/// The history of a publisher that has ended is withheld in the same way, from the readers that have come since.
+/// The history of a publisher that has ended is withheld in the same way, from the readers that have joined since.
 #[derive(Default)]
 pub(crate) struct HistoryFilter {
     histories: HashMap<Guid, History>,

@@ -1,7 +1,7 @@
 //! Best-effort frames of feeds over UDP, beside the TCP connection of a link and on the same port.
 //!
 //! TCP holds everything back until it has repaired a lost packet. A datagram that is lost delays nothing else. Zenoh
-//! gets the datagrams that arrive as if they had come through the stream, and discards those that are out of order.
+//! gets the datagrams that arrive as if they were part of the stream, and discards those that are out of order.
 //!
 //! ```text
 //! link (8 bytes) | counter (8 bytes) | sealed: flags (1 byte), then a piece of a batch or nothing

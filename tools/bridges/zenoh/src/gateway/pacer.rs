@@ -27,7 +27,7 @@ const DRAIN_PERIOD: Duration = Duration::from_secs(5);
 /// The kernel sends no event when bytes are acknowledged, so waiting bulk data polls, with at least this interval.
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
 
-/// How far the stream had come at some time, in bytes from its start.
+/// The progress of the stream at some time, in bytes from its start.
 #[derive(Clone, Copy)]
 struct StreamPosition {
     at: Instant,

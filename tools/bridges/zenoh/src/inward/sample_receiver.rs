@@ -2,7 +2,7 @@
 //!
 //! Zenoh's threads publish into the domain themselves, so no message waits for the main loop. The history of a latched
 //! publisher has to be queried, and its live messages are held back until the replies have arrived. A watermark records
-//! how far each publisher's messages have come, so that a later proxy counts no loss twice.
+//! the position reached in each publisher's messages, so that a later proxy counts no loss twice.
 
 use super::order::{Next, ReorderBuffer};
 use super::watermarks::{stream_id, StreamId, Watermarks};

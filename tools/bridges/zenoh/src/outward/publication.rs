@@ -1,6 +1,6 @@
 //! Sends the messages of one local publisher to the matching subscriptions of one site: as a feed to another bridge, or
 //! as plain samples to `rmw_zenoh_cpp`. Also confirms to the publisher, through the relays, how far the remote
-//! subscriptions have come, so that it can release messages.
+//! subscriptions have progressed, so that it can release messages.
 
 use super::sample_sender::{SampleSender, Turn};
 use crate::error::Result;

@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// The TCP probe is sent when a receipt is this much later than a round trip, and UDP probes when its answer is too.
 const PROBE_AFTER: Duration = Duration::from_millis(150);
 
-/// A site counts as silent when no frame has come from it for this long while it is probed.
+/// A site counts as silent when no frame has arrived from it for this long while it is probed.
 const SILENT_AFTER: Duration = Duration::from_millis(350);
 
 /// The time between probes doubles, up to this limit, whenever an answer arrives only after the next probe was sent.

@@ -1,6 +1,6 @@
 //! Enforces the user's allow and deny rules that name a peer, on each Zenoh message of that peer's link.
 //!
-//! Zenoh does not report through which link a message has come, and a peer can forge the sender of its messages. So
+//! Zenoh does not report through which link a message arrived, and a peer can forge the sender of its messages. So
 //! these rules run as a filter in the gateway, which knows each link's certificate.
 
 use crate::format::frame::{self, Frame, FrameBody, Id};

@@ -112,7 +112,7 @@ impl Monitor {
         }
     }
 
-    /// Reading the memory maps of all processes is slow, so that is repeated only when contexts have come or gone.
+    /// Reading the memory maps of all processes is slow, so that is repeated only when contexts have joined or left.
     fn update_processes(&mut self, snapshots: &[Snapshot]) {
         let contexts = snapshots.iter().flat_map(|snapshot| &snapshot.contexts).map(|context| context.view.id);
         let contexts = Some(contexts.collect());
