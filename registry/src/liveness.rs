@@ -12,7 +12,7 @@
 //!
 //! To test one byte, the kernel walks through all locks of the file. With a thousand contexts in one file, checking all
 //! of them would take a million steps. So only the first 64 contexts are tested in `lock`, and each further group of 64
-//! has its own file. The middleware never removes these files while byte 0 is locked, so all members open the same ones.
+//! has its own file. The middleware never removes these files while byte 0 is locked, so all members use the same ones.
 //!
 //! A user or systemd may still delete them. A group's file can then no longer be opened, but all members keep `lock`
 //! open. So every context also locks its byte in `lock`, and a probe falls back to that byte if it finds no lock in the

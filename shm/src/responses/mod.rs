@@ -38,8 +38,8 @@ trait Strength {
     const PUBLISH_TABLE: Ordering = Ordering::Release;
 
     /// The fence between storing the location of a new table and reusing the old table's memory.
-    /// ORDERING(responses.table): pairs with `READ_ENTRY`: a client that read a word written after this sees the new table's
-    /// location.
+    /// ORDERING(responses.table): pairs with `READ_ENTRY`: a client that read a word written after this sees the new
+    /// table's location.
     fn fence_before_reuse() {
         fence(Ordering::Release);
     }

@@ -72,8 +72,8 @@ impl Announcements {
     /// Returns the participants that use ROS, each with its announcement if that has arrived. Also deletes old
     /// announcements of absent participants.
     ///
-    /// `announcers` are all DDS readers and writers of [`TOPIC`] that discovery knew at the time `listed`. A participant
-    /// is present if it owns one of them, or if one of them has sent its announcement.
+    /// `announcers` are all DDS readers and writers of [`TOPIC`] that discovery knew at the time `listed`. A
+    /// participant is present if it owns one of them, or if one of them has sent its announcement.
     pub(crate) fn prune_and_list(
         &mut self,
         listed: Time,

@@ -64,8 +64,8 @@ impl Program for Bridge {
         }
         let member = Member::join(options.domain_id, DDS_NODE)?;
         if environment.stays_on_this_computer() {
-            // Nodes that are limited to localhost warn that a bridge exposes them, unless this note says that it reaches
-            // no other computer. A failure to write the note only causes that needless warning, so it is ignored.
+            // Nodes that are limited to localhost warn that a bridge exposes them, unless this note says that it
+            // reaches no other computer. If the note cannot be written, the only harm is that needless warning.
             let _ = member.context.write_note(shoal_rmw::tools::neighbours::localhost::LOCAL_BRIDGE, &[]);
         }
         let mut bridge = Self {

@@ -32,8 +32,8 @@ const MAX_QUEUEING: Duration = Duration::from_millis(300);
 ///
 /// `(BASE_DELAY + 2 * round trip + bytes in flight / BYTES_PER_SECOND) * backoff`
 ///
-/// The round trip is the shortest of the last three, and at most `MAX_ROUND_TRIP`. A slower link works too: the receiver
-/// keeps the long messages of a late frame, and publishes them once the sender confirms that no newer ones replace them.
+/// The round trip is the shortest of the last three, and at most `MAX_ROUND_TRIP`. A slower link works too: the
+/// receiver keeps a late frame's long messages, and publishes them once the sender confirms that they are not replaced.
 const BASE_DELAY: Duration = Duration::from_millis(500);
 const BYTES_PER_SECOND: f64 = 50_000.0;
 const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);

@@ -132,22 +132,17 @@ struct Measurement {
 
 /// Watches the robot in the domain that `place` selects for this long, and returns the text of the file.
 pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
-    let first = Inventory::of(place)?;
-    let mut meter = Meter::new(place, first.topics.iter().map(|name| (name.clone(), WINDOW)))?;
-    let measurement = measure(place, &mut meter, first, time)?;
+    let (measurement, mut meter) = measure(place, time)?;
     let text = render(measurement, time.as_nanos() as u64);
     validate(place, &mut meter, &text)?;
     Ok(text)
 }
 
-fn measure(
-    place: &place::Options,
-    meter: &mut Meter,
-    first: Inventory,
-    time: Duration,
-) -> Result<Measurement, Problem> {
+fn measure(place: &place::Options, time: Duration) -> Result<(Measurement, Meter), Problem> {
+    let first = Inventory::of(place)?;
     let mut nodes = first.nodes.clone();
     let mut worst = BTreeMap::from_iter(first.topics.iter().map(|name| (name.clone(), Worst::new())));
+    let mut meter = Meter::new(place, first.topics.iter().map(|name| (name.clone(), WINDOW)))?;
     let start = Instant::now();
     while start.elapsed() < time {
         let Reading { nodes: running, topics, .. } = meter.read(place)?;
@@ -163,7 +158,7 @@ fn measure(
     if nodes.is_empty() {
         return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
     }
-    Ok(Measurement { first, last, nodes, worst })
+    Ok((Measurement { first, last, nodes, worst }, meter))
 }
 
 /// The text of the file for a measurement of `time` ns. What the file does not expect is listed in comments.

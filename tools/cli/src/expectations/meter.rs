@@ -157,9 +157,8 @@ impl Meter {
             let seen = publishers.iter().filter_map(|publisher| seen.get(&publisher.slot));
             let transforms = self.transforms.entry(name.clone()).or_default().read(seen, self.start, now);
             let flow = stream.read(&senders, now);
-            reading
-                .topics
-                .insert(name.clone(), TopicReading { flow, age, has_reader, transforms, may_be_intra_process });
+            let topic = TopicReading { flow, age, has_reader, transforms, may_be_intra_process };
+            reading.topics.insert(name.clone(), topic);
         }
         self.queues = queues;
         Ok(reading)

@@ -118,10 +118,8 @@ impl Inward {
             return self.add_mirror(gid, topic, node, endpoint);
         }
         // Try to publish the history again from the proxies. That succeeds if it is large, and they have all of it.
-        let has_republished = match self.topics.get(topic) {
-            Some(shared) => shared.lock().repeat_large_history(now, &endpoint.qos),
-            None => false,
-        };
+        let shared = self.topics.get(topic);
+        let has_republished = shared.is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos));
         if !has_republished {
             return self.add_mirror(gid, topic, node, endpoint);
         }
@@ -212,8 +210,8 @@ impl Inward {
         self.review_history_reader(topic);
     }
 
-    /// Creates the proxy of a writer. `endpoint` has the name in the domain. `deduplicator` recognizes the messages that
-    /// the Zenoh bridge also carries, if it could carry this writer.
+    /// Creates the proxy of a writer. `endpoint` has the name in the domain. `deduplicator` recognizes the messages
+    /// that the Zenoh bridge also carries, if it could carry this writer.
     pub(crate) fn add_writer(
         &mut self,
         now: Time,

@@ -170,7 +170,7 @@ impl Topic {
             }
             crosses
         });
-        // A writer that was just found may have been added with a prefetch relay, whose history has to be written first.
+        // A newly found writer may have been added with a prefetch relay, whose history has to be written first.
         self.apply_changes()?;
         self.outbound.report_losses(now, &self.state.topic, &self.state.counter);
         if self.has_ended {

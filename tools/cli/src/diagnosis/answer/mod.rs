@@ -24,6 +24,7 @@ use super::stages::LATE;
 use crate::format::{count, distinct, latency, list, plural_noun, rate, span};
 use serde_json::{json, Value};
 use shoal_rmw::tools::DomainLocation;
+use std::path::Path;
 
 pub struct Answer {
     pub verdict: Verdict,
@@ -71,16 +72,10 @@ impl Answer {
     }
 
     /// The answer for a node: whether something is wrong on one of `topics`, which are narrowed to that node.
-    pub fn about(
-        node: Endpoint<'_>,
-        name: &str,
-        topics: &[Topic<'_>],
-        host: &Host,
-        location: &DomainLocation,
-    ) -> Answer {
+    pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>], host: &Host, root: &Path) -> Answer {
         let domain = node.domain;
         let is_node = |other: &str| other == name;
-        let mut findings: Vec<Finding> = full(&location.root, host).into_iter().collect();
+        let mut findings: Vec<Finding> = full(root, host).into_iter().collect();
         findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         let mut own = joined(topics.iter().flat_map(|topic| topic_findings(topic, false)).collect());

@@ -36,8 +36,7 @@ pub fn idle_player(senders: &[Endpoint<'_>]) -> Option<Finding> {
     if senders.iter().any(|sender| sender.detail.ctx_id != first.detail.ctx_id) || first.detail.name == CLOCK {
         return None;
     }
-    player(first.domain, first.detail.ctx_id)
-        .map(|finding| finding.topic(&first.detail.name).verdict(Verdict::CannotTell))
+    player(first.domain, first.detail.ctx_id).map(|it| it.topic(&first.detail.name).verdict(Verdict::CannotTell))
 }
 
 /// Whether a publisher belongs to a paused player, or uses simulated time that stands still.

@@ -40,8 +40,7 @@ pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     if is_asked && !tree.edges.iter().any(|edge| edge.has_stopped) {
         found.extend(topic.senders.iter().filter_map(|publisher| fallen_rate(*publisher)));
     }
-    let mut found: Vec<_> =
-        found.into_iter().map(|finding| finding.verdict(Verdict::YesBut).topic(topic.name)).collect();
+    let mut found: Vec<_> = found.into_iter().map(|it| it.verdict(Verdict::YesBut).topic(topic.name)).collect();
     if is_asked {
         let static_name = format!("{}tf_static", tree.namespace);
         if static_name != topic.name {

@@ -205,8 +205,7 @@ impl Stages {
     }
 
     fn state_without_backlog(&self, has_skipped: bool) -> ReaderState {
-        let is_explained =
-            self.is_starved || self.dominant_work.is_some_and(|dominant_work| dominant_work.has_exact_time);
+        let is_explained = self.is_starved || self.dominant_work.is_some_and(|work| work.has_exact_time);
         if self.has_expired {
             ReaderState::Expired
         } else if self.total.taken == 0 && self.total.rejected > 0 {

@@ -150,9 +150,7 @@ impl Thread {
     /// The spans in which the thread has worked, or may have. Inexact `Other` spans of a pool thread are excluded,
     /// because such a thread also idles outside the wait set.
     fn work(&self) -> impl Iterator<Item = &Span> {
-        self.spans
-            .iter()
-            .filter(|span| span.has_exact_time || span.work != Work::Other || self.waiting != Waiting::InTurns)
+        self.spans.iter().filter(|it| it.has_exact_time || it.work != Work::Other || self.waiting != Waiting::InTurns)
     }
 
     fn load(&self, from: u64) -> Option<Load> {
