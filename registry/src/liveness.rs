@@ -24,7 +24,6 @@ use shoal_shm::segment::DomainDir;
 use std::io;
 use std::sync::Arc;
 
-/// How many contexts share a lock file.
 const CONTEXTS_PER_FILE: usize = 64;
 
 /// A dead context looks alive while a reaper holds its life byte, so the reaper also locks this byte of `lock`. A

@@ -145,7 +145,6 @@ fn unusable(policy: &str, value: u32) -> Failure {
 mod tests {
     use super::*;
 
-    /// A QoS profile of system defaults.
     pub(super) fn system_default() -> sys::rmw_qos_profile_t {
         // SAFETY: all fields are integers or a bool, and zero is "system default" for each policy.
         unsafe { std::mem::zeroed() }

@@ -195,7 +195,6 @@ impl<S: Schema> Compiler<'_, S> {
     }
 }
 
-/// Whether a character field is compared with a text.
 fn compares_character_with_text<F>(left: &TypedOperand<F>, right: &TypedOperand<F>) -> bool {
     let is_pair = |field: &TypedOperand<F>, text: &TypedOperand<F>| {
         matches!(field, TypedOperand::Field(_, Type::Character(_)))

@@ -34,7 +34,6 @@ pub fn match_key(topic: &str, type_name: &str, type_hash: &TypeHash) -> u64 {
     mix(h).max(1)
 }
 
-/// The hash of any name.
 pub(crate) fn name_hash(name: &[u8]) -> u64 {
     mix(fnv1a(BASIS, name))
 }

@@ -189,7 +189,6 @@ fn note_name(endpoint: &Detail) -> String {
     format!("type{start}")
 }
 
-/// The definition in the note of an endpoint's context.
 fn definition_in_note(dir: &DomainDir, endpoint: &Detail) -> Option<TypeModel> {
     let text = String::from_utf8(read_note(dir, endpoint.ctx_id, &note_name(endpoint))?).ok()?;
     TypeModel::from_lines(&endpoint.type_name, &text)

@@ -12,7 +12,6 @@ use crate::journal::timestamp::Timestamp;
 pub(crate) struct Cursor {
     folder: Arc<Folder>,
     journal: u64,
-    /// The open file, with its id.
     open: Option<(FileId, FileReader)>,
     /// The result of the last seek: the requested number, and the first message at or after it.
     found: Option<(u64, Record)>,

@@ -41,7 +41,6 @@ pub(super) struct PublisherLoans {
 
 struct LentChunk {
     address: usize,
-    /// The number of the loan.
     number: u64,
     reserved: Reservation,
 }
@@ -85,7 +84,6 @@ impl PublisherLoans {
         self.chunks.is_empty()
     }
 
-    /// Ends all loans.
     pub(super) fn end_all(&mut self) -> impl Iterator<Item = Reservation> {
         std::mem::take(&mut self.chunks).into_iter().map(|chunk| chunk.reserved)
     }

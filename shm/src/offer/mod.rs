@@ -39,7 +39,6 @@ use crate::sync::{AtomicU64, Ordering};
 /// Blocks of at least this many bytes are offered.
 pub const LARGE: u64 = 32 << 10;
 
-/// The size of an entry in words.
 pub(crate) const ENTRY_WORDS: usize = 8;
 
 // The indices of an entry's words.

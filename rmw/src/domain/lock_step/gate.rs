@@ -40,7 +40,6 @@ pub(crate) trait Waiter {
 
     /// The doorbell on which the thread sleeps.
     fn doorbell(&self) -> DoorbellId;
-    /// When the wait times out.
     fn deadline(&self) -> Option<Instant>;
     /// What the thread waits for.
     fn interest(&self) -> Awaited;
@@ -136,7 +135,6 @@ impl State {
     }
 }
 
-/// The result of `Gate::try_pass`.
 enum Attempt<T> {
     Leave(GateResult<T>),
     /// Try again after a wake-up, or after this time.

@@ -42,7 +42,6 @@ impl Peers {
         read(&PeerViews::new(context).memory(self))
     }
 
-    /// The mapping of one segment.
     fn view(&self, context: u64, segment: u16) -> std::result::Result<Arc<View>, OpenError> {
         let known = self.open.lock().get(&(context, segment)).and_then(Weak::upgrade);
         if let Some(view) = known.filter(|view| view.is_whole()) {

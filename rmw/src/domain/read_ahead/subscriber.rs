@@ -30,7 +30,6 @@ const IDLE_TIMEOUT_NS: u64 = 1_000_000_000;
 /// exponentially: after each useless invitation it skips read-ahead for twice as many messages, up to this number.
 const MAX_BACKOFF: u32 = 15;
 
-/// The read-ahead state of one subscription.
 pub(crate) struct Subscriber {
     slot: SlotId,
     peers: Arc<Peers>,

@@ -10,7 +10,6 @@ use crate::values::error::{Error, Result};
 use crate::values::messages::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
 use crate::writing::data_writer::flow::{Offered, StreamState};
 
-/// The size of a CDR length field in bytes.
 const LENGTH_FIELD_BYTES: usize = 4;
 
 /// The sending side of a stream. The stream uses a reliable KEEP_ALL publisher, and each chunk is one sample of that

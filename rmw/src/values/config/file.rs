@@ -151,7 +151,6 @@ impl Config {
         }
     }
 
-    /// The bounds of subscriptions of a topic.
     pub(crate) fn bounds(&self, topic: &str) -> Option<LagBounds> {
         let Topic { messages, bytes, age, when_behind, .. } = *self.of(topic)?;
         let bounds = LagBounds { messages, bytes, age, when_behind };
@@ -159,7 +158,6 @@ impl Config {
         (bounds != LagBounds::default() || self.of(topic)?.journal.is_none()).then_some(bounds)
     }
 
-    /// The journal of a topic.
     pub(crate) fn journal(&self, topic: &str) -> Option<JournalOptions> {
         let Topic { journal, journal_bytes: bytes, journal_age: age, journal_sync: sync, .. } = self.of(topic)?;
         Some(JournalOptions { folder: journal.clone()?, bytes: *bytes, age: *age, sync: *sync })

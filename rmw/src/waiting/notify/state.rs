@@ -102,7 +102,6 @@ impl State {
         self.thread == Some(this) || self.busy.is_some_and(|busy| busy.thread == this)
     }
 
-    /// Whether the notifier's thread is in a call.
     pub(super) fn is_thread_in_call(&self) -> bool {
         self.busy.is_some_and(|busy| busy.call.is_some() && self.thread == Some(busy.thread))
     }

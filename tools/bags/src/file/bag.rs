@@ -103,7 +103,6 @@ struct Closed {
 }
 
 impl BagWriter {
-    /// Creates the folder of a new bag.
     pub(crate) fn create(folder: &Path, compression: Compression) -> Result<BagWriter> {
         let is_used = std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
         if is_used || folder.is_file() {

@@ -22,7 +22,6 @@ const HUMBLE_GID_SIZE: usize = 24;
 pub(crate) struct AnnouncedNode {
     pub(crate) namespace: String,
     pub(crate) name: String,
-    /// The node's readers and writers.
     pub(crate) endpoints: Vec<Guid>,
 }
 

@@ -195,7 +195,6 @@ impl Bridge {
         Ok(least([events_due, requests_due, self.sync_due.map(|due| due.max(self.earliest_sync))]))
     }
 
-    /// Waits until there is something to do.
     fn sleep(&mut self, until: Time) -> Result<()> {
         let items = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.wake_up)];
         let mut ready = [false; 2];

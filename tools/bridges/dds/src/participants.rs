@@ -146,7 +146,6 @@ impl Participants {
         Some(index)
     }
 
-    /// The indices of the forgotten participants.
     pub(crate) fn forgotten(&self) -> Vec<usize> {
         (0..self.entries.len()).filter(|index| self.entries[*index].is_forgotten).collect()
     }

@@ -72,7 +72,6 @@ pub(crate) struct Window {
     /// How many of the frames must not be lost, and how many are long.
     required: usize,
     long: usize,
-    /// The last round trips.
     round_trips: [Duration; 3],
     /// Multiplies the timeout of a frame. It doubles when the receiver finds a frame late.
     backoff: u32,

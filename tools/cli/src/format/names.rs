@@ -3,7 +3,6 @@
 use shoal_rmw::tools::neighbours::NodeOwner;
 use std::cmp::Ordering;
 
-/// How many names a sentence lists.
 const MAX_LISTED: usize = 3;
 
 /// `/a`, `/a and /b`, or `/a, /b, /c and 4 more`.

@@ -59,7 +59,6 @@ pub struct Stack {
 
 pub struct Stacks {
     pub file: LogFile,
-    /// The threads that are held now.
     held: Vec<ThreadId>,
     /// How many stacks of other threads were requested during the latest hold.
     hits: u32,

@@ -72,7 +72,6 @@ pub(crate) struct IncomingCalls {
     waiting_senders: HashMap<(ParticipantId, String), Time>,
     action_calls: ActionCalls,
     inbox: Inbox,
-    /// The quota for one message, in bytes.
     max_message_bytes: usize,
     rejections: Arc<Rejections>,
 }

@@ -99,7 +99,6 @@ pub(crate) struct OutgoingCalls {
     started: Time,
     checkpoint: Checkpoint,
     inbox: Inbox,
-    /// The quota for one message, in bytes.
     max_message_bytes: usize,
     rejections: Arc<Rejections>,
 }

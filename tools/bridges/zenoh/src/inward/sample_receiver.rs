@@ -62,7 +62,6 @@ pub(crate) struct Target {
     pub(crate) watermarks: Arc<Mutex<Watermarks>>,
 }
 
-/// The state of one remote publisher.
 struct RemotePublisher {
     target: Target,
     /// Estimates how long messages have been in transit.

@@ -14,7 +14,6 @@ const MARGIN: f64 = 20.0;
 const PADDING: f64 = 14.0;
 /// The height of a line of the heading, and of a sheet's title.
 const LINE_HEIGHT: f64 = 20.0;
-/// The width of a character of the heading.
 const HEADING_CHAR_WIDTH: f64 = 7.9;
 /// The heading lists at most this many findings.
 const MAX_FINDINGS: usize = 8;
