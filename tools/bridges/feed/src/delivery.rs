@@ -50,7 +50,7 @@ pub(crate) struct Delivery {
     /// The position of the last entry. `None`: no entry has arrived yet.
     pub(crate) position: Option<Position>,
     /// The position that earlier proxies of the stream reached. Only newer subscriptions count losses up to there.
-    pub(crate) earlier: Watermark,
+    earlier: Watermark,
     /// The last dropped message that was counted. This keeps a retried entry from counting its losses again.
     last_dropped: u64,
     /// The running counts of [losses that no entry reports](crate::upstream), as far as they have been passed on.
@@ -148,6 +148,19 @@ impl Delivery {
         Traffic::dropped(live.saturating_add(of_history))
     }
 
+    /// The sender repeats its counts if the earlier proxy's bridge has ended before confirming them.
+    pub(crate) fn resume(&mut self, earlier: Watermark) {
+        self.earlier = earlier;
+        self.lost_upstream = self.lost_upstream.max(earlier.lost_live.into());
+        self.lost_history = self.lost_history.max(earlier.lost_history.into());
+    }
+
+    pub(crate) fn watermark(&self, now: Time) -> Option<Watermark> {
+        let lost_live = self.lost_upstream.try_into().unwrap_or(u32::MAX);
+        let lost_history = self.lost_history.try_into().unwrap_or(u32::MAX);
+        Some(Watermark { sequence: self.sequence()?, at: now, lost_live, lost_history })
+    }
+
     pub(crate) fn forget_upstream_counts(&mut self) {
         self.lost_upstream = 0;
         self.lost_history = 0;
@@ -171,7 +184,7 @@ impl Delivery {
     /// Counts `count` lost messages that are numbered up to `last`. Returns how many of them no earlier proxy has
     /// published or counted.
     fn count_lost(&self, sink: &mut impl Sink, count: u64, last: u64, is_history: bool) -> u64 {
-        let Watermark { sequence, at } = self.earlier;
+        let Watermark { sequence, at, .. } = self.earlier;
         let new = self.after(sequence, count, last);
         sink.count_lost_history(count - new, Some(at));
         if is_history {

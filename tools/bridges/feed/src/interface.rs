@@ -34,6 +34,10 @@ pub struct Watermark {
     pub sequence: u64,
     /// That holds for the subscriptions that existed at this time.
     pub at: Time,
+    /// They have also counted the sender's running count of lost live messages up to this value.
+    pub lost_live: u32,
+    /// The same for the sender's running count of lost history.
+    pub lost_history: u32,
 }
 
 /// The proxy: the local publisher that represents a remote publisher.

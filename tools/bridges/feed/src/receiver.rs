@@ -154,7 +154,12 @@ impl<S: Sink> FeedReceiver<S> {
     /// Sets the watermark that earlier proxies of the offered stream have left, so that no loss is counted twice. Call
     /// this after accepting an offer, while no entry has arrived yet.
     pub fn resume(&mut self, earlier: Watermark) {
-        self.delivery.earlier = earlier;
+        self.delivery.resume(earlier);
+    }
+
+    /// The watermark for the next proxy of this stream. `None`: no entry has arrived yet.
+    pub fn watermark(&self, now: Time) -> Option<Watermark> {
+        self.delivery.watermark(now)
     }
 
     /// The publisher's last message that was published or counted as lost. `None`: there is none yet.

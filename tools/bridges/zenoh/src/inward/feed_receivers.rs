@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::traffic::Counter;
-use shoal_bridge_feed::interface::{Lane, Sink, Transmit, Watermark};
+use shoal_bridge_feed::interface::{Lane, Sink, Transmit};
 use shoal_bridge_feed::receiver::FeedReceiver;
 use shoal_rmw::Context;
 use std::collections::{HashMap, HashSet};
@@ -39,8 +39,8 @@ struct Feed {
 impl Feed {
     /// Records that the current subscriptions have received, or counted as lost, everything that has arrived.
     fn record_watermark(&self, now: Time, watermarks: &Mutex<Watermarks>) {
-        if let (Some(stream), Some(sequence)) = (self.stream, self.receiver.sequence()) {
-            watermarks.lock().record(now, stream, Watermark { sequence, at: now });
+        if let (Some(stream), Some(watermark)) = (self.stream, self.receiver.watermark(now)) {
+            watermarks.lock().record(now, stream, watermark);
         }
     }
 }

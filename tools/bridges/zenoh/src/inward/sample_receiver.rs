@@ -133,7 +133,7 @@ impl RemotePublisher {
         let mut proxy = proxy.lock();
         let local = &mut proxy.local;
         let was_waiting = local.has_waiting();
-        let Watermark { sequence: known, at } = self.earlier.unwrap_or_default();
+        let Watermark { sequence: known, at, .. } = self.earlier.unwrap_or_default();
         // Count the missing messages that an earlier proxy has handled. Only newer subscriptions have lost these.
         let mut lost_for_newcomers = 0;
         for sequence in next.iter().map(|next| next.sequence.max(1) as u64) {
@@ -171,7 +171,7 @@ impl RemotePublisher {
 
     fn record_watermark_without(&self, waiting: u64) {
         if let Some(last) = self.last {
-            let watermark = Watermark { sequence: last.saturating_sub(waiting), at: now() };
+            let watermark = Watermark { sequence: last.saturating_sub(waiting), at: now(), ..Watermark::default() };
             self.target.watermarks.lock().record(watermark.at, self.stream, watermark);
         }
     }

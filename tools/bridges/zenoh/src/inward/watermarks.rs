@@ -20,7 +20,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const KIND: &str = "tally";
 
-/// The size of a record: stream ID, sequence number, time, and a padding word so that no record spans two pages.
+/// The size of a record: stream ID, sequence number, time, and the two counts of losses. No record spans two pages.
 const RECORD: usize = 32;
 
 /// The watermark of a stream without a feed is kept for this long.
@@ -65,7 +65,8 @@ impl Watermarks {
         if watermark.sequence >= record.watermark.sequence {
             record.watermark = watermark;
             let index = record.index;
-            self.write(index, [stream, watermark.sequence, watermark.at.0, 0]);
+            let losses = u64::from(watermark.lost_history) << 32 | u64::from(watermark.lost_live);
+            self.write(index, [stream, watermark.sequence, watermark.at.0, losses]);
         }
     }
 
@@ -83,8 +84,10 @@ impl Watermarks {
         for LeftFile { name, .. } in files.filter(|file| file.kind == KIND) {
             let (bytes, _) = files::read(&self.context, name).unwrap_or_default();
             for record in bytes.chunks_exact(RECORD) {
-                if let [stream, sequence @ 1..=u64::MAX, at, _] = Vec::from_iter(files::words(record))[..] {
-                    self.record(now, stream, Watermark { sequence, at: Time(at) });
+                if let [stream, sequence @ 1..=u64::MAX, at, losses] = Vec::from_iter(files::words(record))[..] {
+                    let lost_live = losses as u32;
+                    let lost_history = (losses >> 32) as u32;
+                    self.record(now, stream, Watermark { sequence, at: Time(at), lost_live, lost_history });
                 }
             }
             if self.context.dir().unlink(name).is_ok() {
@@ -125,7 +128,7 @@ mod tests {
     fn the_next_bridge_gets_the_highest_watermark_of_each_stream_that_is_not_forgotten() {
         let domain = domain();
         let [mut first, mut next] = [(); 2].map(|()| Watermarks::new(context(domain)));
-        let watermark = |sequence| Watermark { sequence, at: Time(7) };
+        let watermark = |sequence| Watermark { sequence, at: Time(7), lost_live: 2, lost_history: 3 };
         for (stream, sequence) in [(1, 5), (2, 6), (3, 7), (2, 9), (2, 8)] {
             first.record(Time(0), stream, watermark(sequence));
         }
