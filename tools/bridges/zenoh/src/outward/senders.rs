@@ -192,8 +192,8 @@ fn checkpoint_file(site: Site) -> String {
 fn read_checkpoint(context: &Context, site: Site) -> Option<Checkpoint> {
     let (bytes, age) = files::read(context, &checkpoint_file(site))?;
     log::warn!(
-        "this bridge continues the topics that another one has sent until about {} s ago. If a publisher has ended \
-         meanwhile, its unsent messages are lost, and are not counted",
+        "this bridge continues the topics that another one has sent until about {} s ago. If a publisher has begun \
+         or ended meanwhile, its unsent messages are lost, and are not counted",
         age.as_secs() + 1
     );
     postcard::from_bytes(&bytes).ok().filter(|_| age < MAX_CHECKPOINT_AGE)
