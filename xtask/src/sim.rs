@@ -60,8 +60,8 @@ const FAULTS: [[&str; 4]; 2] = [
     [
         "a ringer clears PARKED although a thread has parked again",
         "shm/src/doorbell/word.rs",
-        "let _ = self.0.compare_exchange(woken, woken & !(PARKED | RUNG), Ordering::Relaxed, Ordering::Relaxed);",
-        "self.0.store(woken & !(PARKED | RUNG), Ordering::Relaxed);",
+        "let _ = self.0.compare_exchange(announced, announced & !(PARKED | RUNG), Ordering::Relaxed, Ordering::Relaxed);",
+        "self.0.store(announced & !(PARKED | RUNG), Ordering::Relaxed);",
     ],
     [
         "a reaper frees the unread samples of a killed publisher",
