@@ -126,7 +126,9 @@ impl BoundsCheck {
         let skipped_copies = if read < source.watermark() { source.skipped_copies } else { 0 };
         let by_count = Some(copies.before_newest(head, limits.messages));
         let by_count = by_count.filter(|last| last.saturating_sub(skipped_copies) > read);
-        let by_size = || self.last_too_large(sources, samples, source, (read, head), limits.bytes?, copies);
+        // The sizes of skipped copies must not count, and the reader no longer knows which samples they were.
+        let sized_after = if skipped_copies > 0 { source.watermark() } else { read };
+        let by_size = || self.last_too_large(sources, samples, source, (sized_after, head), limits.bytes?, copies);
         by_count.or_else(by_size).or_else(|| {
             // While shedding is deferred, the age limit spares the history that a new reader would get, such as a map.
             let is_kept =
