@@ -95,13 +95,16 @@ impl BoundsCheck {
         index: usize,
     ) {
         let Some(limits) = self.limits.filter(|_| !self.is_suspended) else { return };
+        // Samples that arrive from now on wait for the next call, because they may be copies that it has not found.
+        let Some(head) = sources.head(&sources[index]) else { return };
         let mut copies = Copies::default();
-        if sources[index].is_remote && self.last_in_excess(sources, samples, &sources[index], limits, &copies).is_some()
+        if sources[index].is_remote
+            && self.last_in_excess(sources, samples, &sources[index], head, limits, &copies).is_some()
         {
             copies = duplicates.find_copies(sources, samples, index);
             copies.skip_next(sources, index);
         }
-        while let Some(last) = self.last_in_excess(sources, samples, &sources[index], limits, &copies) {
+        while let Some(last) = self.last_in_excess(sources, samples, &sources[index], head, limits, &copies) {
             let last = copies.first().map_or(last, |copy| last.min(copy - 1));
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
@@ -118,10 +121,13 @@ impl BoundsCheck {
         sources: &Sources,
         samples: &mut Samples,
         source: &Source,
+        head: u64,
         limits: Limits,
         copies: &Copies,
     ) -> Option<u64> {
-        let head = sources.head(source).filter(|_| sources.has_unread(source))?;
+        if !sources.has_unread(source) || source.watermark() > head {
+            return None;
+        }
         let read = if sources.window.would_shed(source) { source.taken() } else { source.watermark() };
         let skipped_copies = if read < source.watermark() { source.skipped_copies } else { 0 };
         let by_count = Some(copies.before_newest(head, limits.messages));
