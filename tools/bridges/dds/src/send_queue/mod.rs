@@ -51,6 +51,7 @@ pub(crate) struct SendQueues<S> {
     pub(crate) announcement_filter: AnnouncementFilter,
     /// The user's settings limit the size of datagrams, and the peers probably cannot receive longer ones.
     pub(crate) has_size_limit: bool,
+    has_warned_of_host: bool,
 }
 
 impl<S> Default for SendQueues<S> {
@@ -62,6 +63,7 @@ impl<S> Default for SendQueues<S> {
             heartbeats: Heartbeats::default(),
             announcement_filter: AnnouncementFilter::default(),
             has_size_limit: false,
+            has_warned_of_host: false,
         }
     }
 }
@@ -139,8 +141,16 @@ impl<S: Socket> SendQueues<S> {
     fn add_path(&mut self, key: PathKey, now: Time, open: impl FnOnce() -> Option<S>) {
         self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_TIMEOUT);
         let remote_paths = self.paths.keys().filter(|known| known.local_port.is_none()).count();
-        if key.local_port.is_some() || remote_paths < MAX_PATHS {
-            self.paths.extend(open().map(|socket| (key, Path::new(socket, now))));
+        let socket = if key.local_port.is_some() || remote_paths < MAX_PATHS { open() } else { None };
+        if let Some(socket) = socket {
+            self.paths.insert(key, Path::new(socket, now));
+        } else if !self.has_warned_of_host {
+            self.has_warned_of_host = true;
+            log::warn!(
+                "the bridge has no send queue for {}: it has one for at most {MAX_PATHS} addresses, and needs a socket \
+                 for each. At such an address, volatile DDS readers may get a history, and commands may be late",
+                key.host
+            );
         }
     }
 

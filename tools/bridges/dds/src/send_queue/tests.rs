@@ -58,6 +58,22 @@ struct Network {
     depth: Option<Depth>,
 }
 
+#[test]
+fn the_bridge_warns_once_if_it_has_no_queue_for_a_host() {
+    shoal_test_support::isolated(|| {
+        shoal_test_fixtures::logged::listen();
+        let mut queues = SendQueues::default();
+        let queued = (0..MAX_PATHS as u32 + 2).filter(|host| {
+            let to = ((0x0a00_0000 + host).to_be_bytes(), 7400).into();
+            let datagram = Datagram { via: Via::Address([0; 4].into()), to, bytes: &[0; 20] };
+            queues.send(datagram, None, Time::default(), || Some(Rc::<RefCell<Link>>::default()))
+        });
+        assert_eq!(queued.count(), MAX_PATHS);
+        let [warning] = &shoal_test_fixtures::logged::said()[..] else { panic!("one warning is logged") };
+        assert!(warning.contains("10.0.1.0"), "{warning}");
+    });
+}
+
 impl Network {
     fn new(megabits: &[usize]) -> Self {
         let link = |megabits: &usize| Rc::new(RefCell::new(Link { bytes_per_step: megabits * 125, ..Link::default() }));
