@@ -252,6 +252,7 @@ impl SampleReceiver {
             self.sources =
                 sources.inspect_err(|reason| log::warn!("cannot look for the history of {key:?}: {reason}")).ok();
         }
+        target.watermarks.lock().create_file();
         let origin = origin_of(&gid);
         let state = &mut *self.shared.lock();
         let mut order = ReorderBuffer::new(latched);

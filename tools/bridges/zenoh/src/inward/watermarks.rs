@@ -41,7 +41,6 @@ struct Record {
 
 pub(crate) struct Watermarks {
     context: Arc<Context>,
-    /// Created with the first record.
     file: Option<File>,
     records: HashMap<StreamId, Record>,
     /// The indices of the file's unused records.
@@ -70,10 +69,15 @@ impl Watermarks {
         }
     }
 
-    fn write(&mut self, index: usize, words: [u64; RECORD / 8]) {
+    /// Even an empty file makes the next bridge warn of the interruption. So call this before the first message.
+    pub(super) fn create_file(&mut self) {
         if self.file.is_none() {
             self.file = self.context.dir().create_new(&files::name(KIND, self.context.id())).ok();
         }
+    }
+
+    fn write(&mut self, index: usize, words: [u64; RECORD / 8]) {
+        self.create_file();
         if let Some(file) = &self.file {
             files::write_record(file, index as u64, words);
         }
