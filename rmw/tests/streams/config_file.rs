@@ -8,7 +8,11 @@ use crate::common::queues::keep_all;
 use crate::common::*;
 use crate::memory::shortage::{film, in_small_memory};
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Node, Outcome, Publisher, Qos, Subscription};
+use shoal_rmw::tools::Relayed;
+use shoal_rmw::{
+    Context, ContextOptions, Discovery, Encapsulation, Fates, Incoming, Node, Outcome, Outgoing, Publisher, Qos,
+    Subscription, CDR_LITTLE_ENDIAN,
+};
 use shoal_test_support::{isolated, until, TempDir};
 
 fn options(domain_id: usize) -> ContextOptions {
@@ -184,6 +188,49 @@ fn the_history_beyond_the_bounds_of_a_late_joiner_is_no_loss() {
         send_each(&publisher, 1..=4);
         let late = subscription(&node(early.context(), "late"), "/t", latched(4));
         assert_eq!((take_all(&late), late.fates().lost), (vec![vec![3], vec![4]], 0));
+    });
+}
+
+/// A message that a bridge has marked as history, and its source timestamp.
+struct MarkedAsHistory(u8, i64);
+
+impl Outgoing for MarkedAsHistory {
+    fn size(&self) -> shoal_rmw::Result<usize> {
+        Ok(1)
+    }
+
+    fn encapsulation(&self) -> Encapsulation {
+        CDR_LITTLE_ENDIAN
+    }
+
+    fn write(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
+        out[0] = self.0;
+        Ok(1)
+    }
+
+    fn relayed(&self) -> Option<Relayed> {
+        Some(Relayed { origin: 9, sequence: self.0.into(), is_history: true, source_timestamp: self.1 })
+    }
+}
+
+#[test]
+fn a_late_joiner_behind_a_bridge_counts_only_the_messages_since_it_joined() {
+    isolated(|| {
+        // The Zenoh bridge knows the publisher's depth. The DDS bridge does not, and also marks new messages.
+        for (depth, history, new, lost) in [(200, 40, 0, 0), (200, 40, 8, 3), (0, 40, 0, 0), (0, 0, 8, 3)] {
+            let _folder = configure(SHED);
+            let domain = domain();
+            let subscription = subscription(&node(&context(domain), "s"), "/t", latched(200));
+            let proxy =
+                publisher(&Node::new_remote(&context(domain), "far", "/", 5).expect("a node"), "/t", latched(depth));
+            let last = history + new;
+            for number in 1..=last {
+                let timestamp = if number <= history { 1 } else { i64::MAX };
+                proxy.publish(&MarkedAsHistory(number, timestamp)).expect("publishing works");
+            }
+            let result = (take_all(&subscription).concat(), subscription.fates().lost);
+            assert_eq!(result, (Vec::from_iter(last - 4..=last), lost), "depth {depth}, {history} old, {new} new");
+        }
     });
 }
 

@@ -108,7 +108,12 @@ impl BoundsCheck {
             let last = copies.first().map_or(last, |copy| last.min(copy - 1));
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
-                Overflow::Lose => lose(sources, streams, index, last),
+                Overflow::Lose => match skippable_history(sources, samples, duplicates, index) {
+                    Some(end) if last > sources[index].watermark() => {
+                        sources.advance(index, last.min(end), Fate::NotExpected)
+                    }
+                    _ => lose(sources, streams, index, last),
+                },
                 Overflow::Skip | Overflow::ReadJournal => sources.advance(index, last, Fate::Replaced),
             }
             copies.skip_next(sources, index);
@@ -206,6 +211,20 @@ fn record_shed(sources: &Sources, streams: &mut Streams, index: usize, last_sequ
     streams.record(StreamEvent { outcome: Outcome::Shed, publisher: Some(sources[index].gid()), last_sequence });
     // Another thread may be waiting for this event.
     sources.registry.doorbell().wake();
+}
+
+/// The end of a remote publisher's unread history. A reader that defers shedding skips the history beyond its bounds
+/// without a loss, as it does when it joins a local publisher.
+pub(super) fn skippable_history(
+    sources: &Sources,
+    samples: &mut Samples,
+    duplicates: &DuplicateFilter,
+    index: usize,
+) -> Option<u64> {
+    if sources.window.overflow != Overflow::Lose || !sources[index].is_remote {
+        return None;
+    }
+    duplicates.end_of_history(sources, samples, index)
 }
 
 /// Counts the samples up to `last` as lost.

@@ -17,6 +17,7 @@ use super::remote_losses::MessageGap;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, Sources};
+use crate::values::clock::wall_at;
 use crate::values::messages::{Related, Relayed};
 use crate::values::options::Start;
 
@@ -25,6 +26,10 @@ const MAX_ORIGINS: usize = 256;
 
 /// The tolerance for the age of a message, because its bridge has to estimate the remote clock.
 const AGE_ERROR_NS: u64 = 100_000_000;
+
+/// A bridge publishes the history within this time after a late joiner has joined. The limit keeps a remote clock that
+/// is far behind from turning all messages into history.
+const MAX_HISTORY_DELAY_NS: u64 = 10_000_000_000;
 
 /// The unread copies of one publisher, oldest first, each with its fate.
 #[derive(Default)]
@@ -162,6 +167,27 @@ impl DuplicateFilter {
         wanted
     }
 
+    /// The newest unread sample of a remote publisher that is history from before the reader joined. A bridge publishes
+    /// that history only after the reader has joined, so the source's `join_bound` does not include it.
+    #[cold]
+    pub(super) fn end_of_history(&self, sources: &Sources, samples: &mut Samples, index: usize) -> Option<u64> {
+        let source = &sources[index];
+        let mut head = sources.head(source)?;
+        // The bridge may have overwritten the whole ring since the head was loaded.
+        while samples.slot_of(sources, source, head).is_none() {
+            head = sources.head(source).filter(|newer| *newer > head)?;
+        }
+        for sequence in (source.watermark() + 1..=head).rev() {
+            let meta = samples.slot_of(sources, source, sequence)?;
+            if is_older_than_reader(&sources.setup, &meta)
+                && self.fate_if_copy(&sources.setup, &meta, &mut None).is_none()
+            {
+                return Some(sequence);
+            }
+        }
+        None
+    }
+
     /// How many wanted unread samples duplicate one of another source. Two bridges may publish the same message.
     #[cold]
     pub(super) fn count_cross_source_copies(&self, sources: &Sources, samples: &mut Samples) -> u64 {
@@ -228,6 +254,19 @@ impl DuplicateFilter {
     fn has(&self, relayed: &Relayed) -> bool {
         self.last_of(relayed.origin).is_some_and(|last| is_up_to(relayed.sequence, last))
     }
+}
+
+/// Whether a sample is history that was published before the reader joined. The mark alone does not show that: DDS does
+/// not say where a history ends, so its bridge marks all messages that only latched subscriptions get. Nor does that
+/// bridge know a message's age, so the remote clock has to decide.
+fn is_older_than_reader(setup: &ReaderSetup, meta: &SlotMeta) -> bool {
+    let Related::Relayed(Relayed { is_history: true, source_timestamp, .. }) = Related::of_sample(meta) else {
+        return false;
+    };
+    if meta.sent_at < setup.joined_at {
+        return true;
+    }
+    meta.sent_at - setup.joined_at < MAX_HISTORY_DELAY_NS && source_timestamp < wall_at(setup.joined_at)
 }
 
 /// The oldest unread sample that still has its ring slot, as all later ones up to `head` do.

@@ -48,15 +48,20 @@ pub struct LostHistory {
     pub missing: u64,
     /// How many messages the proxy has counted as lost only for such subscriptions.
     pub total: u64,
+    /// That total when the relay joined.
+    pub before: u64,
     /// Subscriptions that existed at this time have already counted these losses. In ns of CLOCK_MONOTONIC.
     counted_at: u64,
 }
 
 impl LostHistory {
-    fn of(record: Record<'_>) -> Self {
-        let total = record.lost_history();
-        let missing = record.lost_on_the_way().saturating_add(total).saturating_sub(record.lost_before_history());
-        Self { missing, total, counted_at: record.history_counted_at() }
+    fn of(record: Record<'_>, before: u64) -> Self {
+        Self {
+            missing: record.missing_history(),
+            total: record.lost_history(),
+            before,
+            counted_at: record.history_counted_at(),
+        }
     }
 
     /// Subscriptions that existed this long ago have already counted these losses. `None`: no subscription has.
@@ -116,6 +121,7 @@ impl PublisherProgress {
         let days = sources.registry.endings().days_after(slot, context_id, 0);
         let record = sources.registry.graph().record(slot).filter(|_| source.is_remote);
         let lost_before = source.remote_losses.counted();
+        let lost_history = record.map(|record| LostHistory::of(record, source.remote_losses.counted_history()));
         Self {
             slot,
             gid: source.gid(),
@@ -129,7 +135,7 @@ impl PublisherProgress {
             has_left,
             lost: record.map_or(lost_before, |record| record.lost_on_the_way()),
             lost_before,
-            lost_history: record.map(LostHistory::of).unwrap_or_default(),
+            lost_history: lost_history.unwrap_or_default(),
             days,
         }
     }
@@ -150,7 +156,7 @@ impl PublisherProgress {
         self.has_left = later.has_left;
         self.lost = self.lost.max(later.lost);
         if later.lost_history.total >= self.lost_history.total {
-            self.lost_history = later.lost_history;
+            self.lost_history = LostHistory { before: self.lost_history.before, ..later.lost_history };
         }
         self.is_keyed |= later.is_keyed;
         self.ending = self.ending.or(later.ending);

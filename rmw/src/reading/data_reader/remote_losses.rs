@@ -26,13 +26,18 @@ impl RemoteLosses {
     /// For a reader that joins after the proxy, and gets at most `window` messages of its history.
     pub(super) fn at_join(record: Record<'_>, window: u64) -> Self {
         let (live, history) = (record.lost_on_the_way(), record.lost_history());
-        let missing_history = live.saturating_add(history).saturating_sub(record.lost_before_history()).min(window);
+        let missing_history = record.missing_history().min(window);
         Self { live, history, missing_history, ahead: 0, before_gaps: 0 }
     }
 
     /// The losses of live messages that the reader has counted, or that came before it joined.
     pub(crate) fn counted(&self) -> u64 {
         self.live
+    }
+
+    /// Works like [`counted`](Self::counted) for the losses of history.
+    pub(crate) fn counted_history(&self) -> u64 {
+        self.history
     }
 
     /// How many losses the reader has to count since the last call.

@@ -385,6 +385,13 @@ impl SampleQueue {
             keyed::skip_missing(&mut self.sources, &mut self.samples, index, sequence);
             return Ok(());
         }
+        let is_surplus =
+            self.sources.head(source).is_some_and(|head| head.saturating_sub(self.sources.window.size) >= sequence);
+        if is_surplus && bounds::skippable_history(&self.sources, &mut self.samples, &self.duplicates, index).is_some()
+        {
+            self.sources.advance(index, sequence, Fate::NotExpected);
+            return Ok(());
+        }
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
         // A gap sheds the reader (below) and is no loss. A gap in the history does not: history is not guaranteed.
         let sheds = self.sources.window.overflow == Overflow::Shed;

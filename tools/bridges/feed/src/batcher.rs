@@ -97,8 +97,8 @@ impl Batcher {
         self.cursor.add_history(stream.head(), self.history, stream.has_key_history());
     }
 
-    pub(crate) fn begin_round(&mut self, stream: &impl Stream, demands: Vec<(Id, Demand)>, held: Vec<u64>) {
-        self.upstream.begin_round(stream);
+    pub(crate) fn begin_round(&mut self, demands: Vec<(Id, Demand)>, held: Vec<u64>) {
+        self.upstream.begin_round();
         self.held = held;
         if let Some(work) = &mut self.work {
             work.go_back(self.number);

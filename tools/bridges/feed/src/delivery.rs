@@ -136,12 +136,14 @@ impl Delivery {
         let missing = advance_count(&mut self.missing_at_start, &lost.history.missing_at_start);
         sink.count_lost_history(missing, counted_at.max(end_of_earlier_feed));
         let of_history = advance_count(&mut self.lost_history, &lost.history.lost);
+        let lasting = of_history.min(lost.history.missing_now);
+        sink.count_lost_for_joiner(of_history - lasting, counted_at);
         // A proxy has only one `counted_at` for all its lost history. So count an ordinary loss where that has the same
         // effect: every subscription wants history, and none has counted this loss yet.
         if counted_at.is_none() && readers.iter().all(|reader| history(&reader.qos) > 0) {
-            sink.count_lost(of_history);
+            sink.count_lost(lasting);
         } else {
-            sink.count_lost_history(of_history, counted_at);
+            sink.count_lost_history(lasting, counted_at);
         }
         let live = advance_count(&mut self.lost_upstream, &lost.live);
         sink.count_lost(live);

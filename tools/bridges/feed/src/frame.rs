@@ -131,6 +131,9 @@ pub struct HistoryLosses {
     pub lost: Range<u64>,
     /// These were missing when the feed began. The subscriptions of an earlier feed have received or counted them.
     pub missing_at_start: Range<u64>,
+    /// How many of the forwarding bridge's losses any later joiner misses too. That bridge counts the others again for
+    /// each late joiner.
+    pub missing_now: u64,
     /// Subscriptions that already existed this long ago have counted these losses.
     pub counted_ago: Option<Duration>,
 }
@@ -329,11 +332,11 @@ mod tests {
 
     #[test]
     fn lost_history_follows_the_count_that_older_bridges_read() {
-        let history = HistoryLosses { lost: 3..4, missing_at_start: 5..6, counted_ago: None };
+        let history = HistoryLosses { lost: 3..4, missing_at_start: 5..6, missing_now: 7, counted_ago: None };
         let cases: [(_, &[u8]); 3] = [
             (UpstreamLosses::default(), &[]),
             (UpstreamLosses { live: 1..2, ..UpstreamLosses::default() }, &[1, 2]),
-            (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 5, 6, 0]),
+            (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 5, 6, 7, 0]),
         ];
         for (losses, bytes) in cases {
             assert_eq!(losses.append_to(Vec::new()).as_deref(), Ok(bytes));

@@ -74,6 +74,8 @@ pub trait Sink {
     /// Counts messages as lost for the subscriptions that ask for history, except those that existed at the time
     /// `counted_at`.
     fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>);
+    /// Works like [`count_lost_history`](Self::count_lost_history), but subscriptions that join later count nothing.
+    fn count_lost_for_joiner(&mut self, count: u64, counted_at: Option<Time>);
     /// Ends a day.
     fn end_day(&mut self);
     /// Ends the stream as finished.

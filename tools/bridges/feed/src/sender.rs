@@ -305,7 +305,7 @@ impl FeedSender {
             self.batcher.begin_at(*arrived, step.stream, wait);
             self.behind = step.join_points.keys().map(|reader| (*reader, self.batcher.cursor.sequence)).collect();
         }
-        self.batcher.begin_round(step.stream, demands, held);
+        self.batcher.begin_round(demands, held);
         self.window.begin_round(step.now, self.feedback.is_some_and(|feedback| feedback.was_late));
         if let Some(heartbeat) = &mut self.heartbeat {
             heartbeat.restart();

@@ -49,8 +49,6 @@ pub(crate) struct Upstream {
     missing: RunningCount,
     /// The lost messages of other publishers that this feed reports.
     pub(crate) of_ended_publishers: u64,
-    /// The forwarding bridge's total of lost history when the first round began.
-    history_before: Option<u64>,
     /// How many messages are missing from the initial history, as far as that history has been read.
     missing_at_start: u64,
     /// The last message of that history that was checked. A new round may read the history again.
@@ -63,24 +61,18 @@ impl Upstream {
         lost.start..lost.end.saturating_add(self.of_ended_publishers)
     }
 
-    fn lost_history(&self, stream: &impl Stream) -> Range<u64> {
-        let total = stream.lost_history().total;
-        self.history_before.unwrap_or(total)..total
-    }
-
     /// Call this when the feed begins for a receiver that has no entries.
     pub(crate) fn begin_feed(&mut self, stream: &impl Stream) {
         let length = |counts: Range<u64>| counts.end.saturating_sub(counts.start);
         let unconfirmed_live = length(self.live.unconfirmed(stream.lost_upstream()));
-        let unconfirmed_history = length(self.history.unconfirmed(self.lost_history(stream)));
+        let unconfirmed_history = length(self.history.unconfirmed(lost_history(stream)));
         self.missing_at_start =
             stream.lost_history().missing.saturating_sub(unconfirmed_live).saturating_sub(unconfirmed_history);
         self.missing = RunningCount::default();
         self.checked = 0;
     }
 
-    pub(crate) fn begin_round(&mut self, stream: &impl Stream) {
-        self.history_before.get_or_insert(stream.lost_history().total);
+    pub(crate) fn begin_round(&mut self) {
         self.live.sent = None;
         self.history.sent = None;
         self.missing.sent = None;
@@ -97,15 +89,16 @@ impl Upstream {
 
     pub(crate) fn has_unsent(&self, stream: &impl Stream) -> bool {
         self.live.has_unsent(self.lost_live(stream))
-            || self.history.has_unsent(self.lost_history(stream))
+            || self.history.has_unsent(lost_history(stream))
             || self.missing.has_unsent(0..self.missing_at_start)
     }
 
     /// The counts for the frame that ends with entry `number`.
     pub(crate) fn send(&mut self, number: u64, stream: &impl Stream) -> UpstreamLosses {
         let history = HistoryLosses {
-            lost: self.history.send(number, self.lost_history(stream)),
+            lost: self.history.send(number, lost_history(stream)),
             missing_at_start: self.missing.send(number, 0..self.missing_at_start),
+            missing_now: stream.lost_history().missing,
             counted_ago: stream.lost_history().counted_ago(),
         };
         UpstreamLosses { live: self.live.send(number, self.lost_live(stream)), history }
@@ -117,4 +110,9 @@ impl Upstream {
         self.history.confirm(number);
         self.missing.confirm(number);
     }
+}
+
+fn lost_history(stream: &impl Stream) -> Range<u64> {
+    let lost = stream.lost_history();
+    lost.before..lost.total
 }

@@ -190,6 +190,10 @@ impl Sink for Proxy {
         self.local.count_lost_history(count, counted_at.map(|at| now() - at));
     }
 
+    fn count_lost_for_joiner(&mut self, count: u64, counted_at: Option<Time>) {
+        self.local.count_lost_for_joiner(count, counted_at.map(|at| now() - at));
+    }
+
     fn end_day(&mut self) {
         let _ = self.local.publisher().stream().end_of_day();
     }

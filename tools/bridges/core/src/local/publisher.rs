@@ -321,6 +321,19 @@ impl ProxyPublisher {
         Traffic::dropped(count)
     }
 
+    /// Works like [`count_lost_history`](Self::count_lost_history), but subscriptions that join later count nothing.
+    /// This is for a history that is compared with the remote publisher's for each late joiner.
+    pub fn count_lost_for_joiner(&mut self, count: u64, counted_ago: Option<Duration>) -> Traffic {
+        if count > 0 {
+            // This store comes first, so that the messages never seem to be missing for a subscription that joins now.
+            self.gaps.before_history = self.gaps.before_history.saturating_add(count);
+            self.publisher.as_proxy().set_lost_before_history(self.gaps.before_history);
+            // This fails only after the bridge has left the domain.
+            let _ = self.publisher.as_proxy().count_lost_history(count, counted_ago);
+        }
+        Traffic::dropped(count)
+    }
+
     /// Counts messages as lost, for the subscriptions that would have received them.
     pub fn give_up(&mut self, count: u64, affected: Affected) -> Traffic {
         match affected {

@@ -18,7 +18,7 @@ pub(super) struct LossAttribution {
     earlier: Option<(u64, Time)>,
     /// When the newest latched subscription got its reader, and when the one before it did.
     pub(super) newest_join: Time,
-    previous_join: Time,
+    pub(super) previous_join: Time,
     /// The lost messages that were counted for all subscriptions before the volatile DDS reader reached them. Sorted.
     ahead: Vec<u64>,
 }
@@ -42,15 +42,11 @@ impl LossAttribution {
         self.ahead.clear();
     }
 
-    pub(super) fn late_joiner(&self) -> Affected {
-        Affected::JoinedAfter(self.previous_join)
-    }
-
     /// Who misses this message. `may_be_skipped`: there may be volatile subscriptions, which get no history.
     pub(super) fn affected(&self, sequence: u64, accepted: AcceptedCopy, may_be_skipped: bool) -> Affected {
         match self.earlier {
             _ if accepted.is_live => Affected::All,
-            _ if !accepted.is_new => self.late_joiner(),
+            _ if !accepted.is_new => Affected::JoinedAfter(self.previous_join),
             // An earlier proxy had this message. The comparison has 32 bits, like the number of a forwarded message.
             Some((last, time)) if (sequence.wrapping_sub(last) as i32) <= 0 => Affected::JoinedAfter(time),
             None if may_be_skipped => Affected::LATCHED,

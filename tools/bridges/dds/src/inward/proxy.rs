@@ -22,7 +22,7 @@ use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
 use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::memory::{Account, MemoryQuotas};
-use shoal_bridge_core::time::{span, wall, Time};
+use shoal_bridge_core::time::{self, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
 use shoal_rmw::tools::{kept, Relayed};
@@ -425,7 +425,7 @@ impl Proxy {
         let depth = if self.local.is_keyed() { u32::MAX } else { self.qos().depth };
         let lacks = |forwarded: &ForwardedHistory| forwarded.lacks(sequence, self.primary_readers.last, depth);
         if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
-            let traffic = self.local.give_up(1, self.attribution.late_joiner());
+            let traffic = self.local.count_lost_for_joiner(1, Some(time::now() - self.attribution.previous_join));
             self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");
         }
     }

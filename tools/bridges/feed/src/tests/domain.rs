@@ -181,6 +181,10 @@ impl Sink for Proxy {
         }
     }
 
+    fn count_lost_for_joiner(&mut self, count: u64, counted_at: Option<Time>) {
+        self.count_lost_history(count, counted_at);
+    }
+
     fn end_day(&mut self) {
         let subscription = &mut *self.subscription.borrow_mut();
         subscription.days.push(subscription.last);
