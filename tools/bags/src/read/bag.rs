@@ -8,7 +8,8 @@ use super::custom_data;
 use super::listing::Listing;
 use super::metadata::{self, folder_of, Metadata};
 use super::numbered::{
-    ends_with, is_own, name_and_number, numbered, recording_of, state_of, Recording, State, PACKED_ENDINGS,
+    ends_with, is_own, name_and_number, numbered, recording_of, state_of, unpacked_path, Recording, State,
+    PACKED_ENDINGS,
 };
 use crate::check::contents::Contents;
 use crate::check::summarize;
@@ -142,13 +143,14 @@ impl Bag {
 
     /// The first missing file of each gap in the file numbers of `shoal record`.
     pub(crate) fn breaks_in_numbering(&self) -> Vec<PathBuf> {
-        let mut files: Vec<_> = self.files().filter_map(|file| Some((name_and_number(file)?, file))).collect();
+        let paths: Vec<_> = self.files().map(|file| unpacked_path(file)).collect();
+        let mut files: Vec<_> = paths.iter().filter_map(|file| Some((name_and_number(file)?, file))).collect();
         files.sort();
         // Listed files without a number may be renamed parts, so a gap of that many files is not reported.
         let renamed = if self.metadata.is_some() { (self.files().count() - files.len()) as u64 } else { 0 };
         let mut missing = Vec::new();
-        for (((name, number), file), ((next_name, next), _)) in files.iter().zip(files.iter().skip(1)) {
-            if name == next_name && next - number > 1 + renamed && is_own(file) {
+        for (((name, number), file), ((next_name, next), next_file)) in files.iter().zip(files.iter().skip(1)) {
+            if name == next_name && next - number > 1 + renamed && (is_own(file) || is_own(next_file)) {
                 missing.extend(numbered(file, 1));
             }
         }
@@ -201,8 +203,8 @@ pub struct Files {
     pub missing: Vec<PathBuf>,
     /// Recordings in the bag's folder that `metadata.yaml` does not list.
     pub unlisted: Vec<PathBuf>,
-    /// Whether a repair has marked `metadata.yaml` as incomplete. A file that was missing has no mark of its own.
-    pub has_repair_mark: bool,
+    /// Whether the file numbers have a gap, or a repair has marked `metadata.yaml`. The files may all be intact.
+    pub is_incomplete: bool,
     listing: Arc<Listing>,
 }
 
@@ -226,10 +228,11 @@ impl Files {
 /// The folder or its `metadata.yaml` cannot be read, or the folder contains no recording.
 pub fn files(bag: &Path) -> Result<Files> {
     let bag = Bag::find(bag)?;
+    let has_repair_mark = bag.metadata.as_ref().is_some_and(custom_data::has_repair_mark);
     Ok(Files {
         present: bag.present(),
         missing: bag.missing(),
-        has_repair_mark: bag.metadata.as_ref().is_some_and(custom_data::has_repair_mark),
+        is_incomplete: has_repair_mark || !bag.breaks_in_numbering().is_empty(),
         unlisted: bag.unlisted,
         listing: bag.listing,
     })

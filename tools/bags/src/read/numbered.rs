@@ -34,8 +34,17 @@ pub(crate) fn recording_of(file: &Path) -> Recording {
     if let Some(id) = leading_entry(file, OWN_RECORD, RECORDING) {
         return Recording::Id(id);
     }
-    let plain = if ends_with(file, PACKED_ENDINGS) { file.with_extension("") } else { file.to_owned() };
+    let plain = unpacked_path(file);
     Recording::Path(name_and_number(&plain).map_or_else(|| file.to_owned(), |(name, _)| file.with_file_name(name)))
+}
+
+/// The path without the ending of a compression.
+pub(super) fn unpacked_path(file: &Path) -> PathBuf {
+    if ends_with(file, PACKED_ENDINGS) {
+        file.with_extension("")
+    } else {
+        file.to_owned()
+    }
 }
 
 /// The value of `key` in the record `name`, among the metadata records that follow the header of a file.

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 pub struct Options {
     /// The folder of a bag or a journal, or one file
     file: PathBuf,
-    /// Fail also if only the end of a file is missing, or if a repair has marked a file or the bag as incomplete
+    /// Fail also if only the end of a file is missing, the file numbers have a gap, or a repair has left its mark
     #[arg(long)]
     strict: bool,
     /// Print a line of JSON
@@ -66,7 +66,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
         contents.fault_count > 0 || bag.short_copy(contents).is_some() || (options.strict && is_incomplete)
     };
     match found.iter().filter(is_wrong).count() + missing.len() {
-        0 if shortfall.is_some() || (options.strict && bag.has_repair_mark) => {
+        0 if shortfall.is_some() || (options.strict && bag.is_incomplete) => {
             Err(Problem::NotWhole("the bag is".into()))
         }
         0 => Ok(()),

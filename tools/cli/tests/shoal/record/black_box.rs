@@ -192,8 +192,10 @@ fn a_missing_file_is_reported_and_the_rest_is_saved() {
     std::fs::remove_file(robot.bag().join("current/current_0.mcap")).expect("it is there");
     recorder.stop();
     assert_eq!(recorder.said().iter().filter(|line| line.contains(".mcap is gone")).count(), 2);
-    for ((_, bag), expected) in saved(&robot)[2..].iter().zip([vec![0, 2], vec![2]]) {
-        robot.says(&["validate", "--strict", bag.to_str().expect("a plain name")]);
+    for ((_, bag), (expected, strict_status)) in saved(&robot)[2..].iter().zip([(vec![0, 2], 1), (vec![2], 0)]) {
+        let path = bag.to_str().expect("a plain name");
+        robot.says(&["validate", path]);
+        assert_eq!(robot.run(&["validate", "--strict", path]).0, Some(strict_status), "only a gap fails");
         assert_eq!(numbers_in(bag, "/t"), expected);
     }
 }

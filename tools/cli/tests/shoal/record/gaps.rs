@@ -27,6 +27,11 @@ fn outputs(robot: &Robot, input: &str) -> [String; 4] {
         .map(|line| robot.says(line))
 }
 
+/// The statuses of `validate` for the bag, without and with `--strict`.
+fn validation_statuses(robot: &Robot) -> [i32; 2] {
+    [&["validate", "bag"][..], &["validate", "--strict", "bag"]].map(|line| robot.run(line).0.expect("a status"))
+}
+
 #[track_caller]
 fn all_say(robot: &Robot, input: &str, text: &str) {
     for said in outputs(robot, input) {
@@ -60,9 +65,23 @@ fn a_missing_file_is_reported_without_metadata_and_after_a_repair() {
             std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
             all_say(&robot, "bag", "bag_1.mcap");
         }
+        assert_eq!(validation_statuses(&robot), [i32::from(has_metadata), 1], "with metadata: {has_metadata}");
         robot.says(&["repair", "bag"]);
         all_say(&robot, "bag", "bag_1.mcap");
+        assert_eq!(validation_statuses(&robot), [0, 1], "with metadata: {has_metadata}");
     }
+}
+
+#[test]
+fn a_compressed_file_is_not_a_missing_file() {
+    let robot = three_files(&[]);
+    let file = &files(&robot.bag())[1];
+    let packed = zstd::encode_all(&std::fs::read(file).expect("the file")[..], 0).expect("it is compressed");
+    std::fs::write(file.with_extension("mcap.zstd"), packed).expect("a file");
+    std::fs::remove_file(file).expect("it is there");
+    std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
+    let said = robot.says(&["validate", "--strict", "bag"]);
+    assert!(!said.contains("incomplete"), "{said}");
 }
 
 #[test]
