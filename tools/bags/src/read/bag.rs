@@ -11,6 +11,7 @@ use super::numbered::{
     ends_with, is_own, name_and_number, numbered, recording_of, state_of, unpacked_path, Recording, State,
     PACKED_ENDINGS,
 };
+use super::truncation::whole_version;
 use crate::check::contents::Contents;
 use crate::check::summarize;
 use crate::error::{at, Error, Result};
@@ -262,14 +263,18 @@ fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// The MCAP and SQLite files in a folder. A compressed file is skipped if its decompressed version exists, too.
+/// The MCAP and SQLite files in a folder. Of a compressed file and its decompressed copy, only one is returned.
 fn recordings(folder: &Path) -> Result<Vec<PathBuf>> {
     let is_plain = |path: &Path| ends_with(path, &["mcap", "db3"]);
     let is_packed = |path: &Path| {
         let unpacked = path.with_extension("");
         ends_with(path, PACKED_ENDINGS) && is_plain(&unpacked) && !unpacked.exists()
     };
-    Ok(entries(folder)?.into_iter().filter(|path| is_plain(path) || is_packed(path)).collect())
+    Ok(entries(folder)?
+        .iter()
+        .filter(|path| is_plain(path) || is_packed(path))
+        .map(|path| whole_version(path))
+        .collect())
 }
 
 /// The tracks of a folder without `metadata.yaml`: one per recording or, if there is no recording, one per journal. The

@@ -1,5 +1,6 @@
 //! `metadata.yaml`, as any version of rosbag2 or another tool has written it.
 
+use super::truncation::whole_version;
 use crate::error::{Error, Result};
 use crate::topic::yaml::{self, Document, Node};
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,7 +92,8 @@ pub(crate) fn resolve(folder: &Path, name: &str) -> PathBuf {
     let leaves_folder = name.starts_with('/') || name.split('/').any(|part| part == "..");
     let names = if leaves_folder { [short, name] } else { [name, short] };
     let candidates = names.into_iter().flat_map(|name| name.strip_suffix(".zstd").into_iter().chain([name]));
-    candidates.map(|name| folder.join(name)).find(|path| path.is_file()).unwrap_or_else(|| folder.join(name))
+    let found = candidates.map(|name| folder.join(name)).find(|path| path.is_file());
+    found.map_or_else(|| folder.join(name), |path| whole_version(&path))
 }
 
 /// The folder whose `metadata.yaml` may list this file.

@@ -25,4 +25,5 @@ mod source;
 pub(crate) mod sqlite;
 pub(crate) mod store;
 pub(crate) mod topics;
+pub(crate) mod truncation;
 mod unpack;

@@ -4,6 +4,7 @@
 use super::listing::Listing;
 use super::message::{Described, Message, Messages, ReadProblem, Survey};
 use super::topics::{Channels, FileChannels, Topics};
+use super::truncation::Truncation;
 use super::unpack::Unpacked;
 use crate::error::{at, Error, Result};
 use crate::file::fs::beside;
@@ -15,16 +16,12 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{sync_channel, Receiver, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The query thread collects messages until they have this many bytes, and then sends them as one batch.
 const BATCH_BYTES: usize = 1 << 20;
-
-/// The first byte of a page with the rows of a table.
-const TABLE_LEAF: u8 = 0x0d;
 
 #[derive(Clone)]
 pub(crate) struct Database {
@@ -360,44 +357,4 @@ fn topics(connection: &Connection) -> rusqlite::Result<Vec<(i64, Described)>> {
         Ok((row.get("id")?, topic))
     })?;
     topics.collect()
-}
-
-/// The end of a file that is shorter than its header declares. See <https://www.sqlite.org/fileformat.html>.
-struct Truncation {
-    /// The ID of the row within which the file ends. SQLite would return that row, with zeros for the missing bytes.
-    row: Option<u64>,
-}
-
-impl Truncation {
-    /// `None`: the file has all its pages.
-    fn of(file: &File) -> std::io::Result<Option<Truncation>> {
-        // The header has the page size at offset 16, where 1 means 65,536, and the page count at offset 28.
-        let mut header = [0; 32];
-        file.read_exact_at(&mut header, 0)?;
-        let page_size = match big_endian(&header[16..18]) {
-            0 | 1 => 1 << 16,
-            size => size,
-        };
-        let length = file.metadata()?.len();
-        if length >= page_size * big_endian(&header[28..]) {
-            return Ok(None);
-        }
-        let mut page = vec![0; (length % page_size) as usize];
-        file.read_exact_at(&mut page, length - length % page_size)?;
-        Ok(Some(Truncation { row: last_row(&page) }))
-    }
-}
-
-/// The ID of the last row that begins in this part of a page.
-fn last_row(page: &[u8]) -> Option<u64> {
-    let (header, offsets) = page.split_at_checked(8).filter(|(header, _)| header[0] == TABLE_LEAF)?;
-    let offsets = offsets.chunks_exact(2).take(big_endian(&header[3..5]) as usize);
-    let start = offsets.map(|offset| big_endian(offset) as usize).filter(|offset| *offset < page.len()).max()?;
-    // A row begins with two varints: its size and its ID. Each byte has 7 bits, and the last byte is below 0x80.
-    let id = page[start..].split_inclusive(|byte| *byte < 0x80).nth(1).filter(|id| id[id.len() - 1] < 0x80)?;
-    Some(id.iter().fold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)))
-}
-
-fn big_endian(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }

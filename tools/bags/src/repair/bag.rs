@@ -17,6 +17,7 @@ use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, folder_of, Metadata};
 use crate::read::numbered::is_own;
 use crate::read::sqlite::has_log;
+use crate::read::truncation::whole_version;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -59,6 +60,8 @@ pub enum RepairEvent {
 /// A file is still being written, cannot be repaired or replaced, or is damaged and outside the bag's folder. The other
 /// files are repaired.
 pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<()> {
+    // A repaired copy would look whole, and hide the compressed file that has all messages.
+    let path = &whole_version(path);
     let bag = match Bag::find(path) {
         Err(Error::Description { path, .. }) => Bag::in_folder(folder_of(&path), None)?,
         found => found?,

@@ -119,8 +119,8 @@ fn correct_files(top: &mut Node, folder: &Path) {
     let mut packings = Vec::new();
     for name in &mut names {
         let ours = resolve(folder, name.text());
-        // `ours` is the file that shoal reads, and `theirs` the one that rosbag2 reads. shoal prefers a decompressed
-        // copy.
+        // `ours` is the file that shoal reads, and `theirs` the one that rosbag2 reads. shoal prefers a whole
+        // decompressed copy.
         let theirs = base(folder, version).join(name.text()).canonicalize().ok();
         let theirs = theirs.filter(|theirs| ours.canonicalize().is_ok_and(|ours| ours.parent() == theirs.parent()));
         if theirs.is_none() && ours.is_file() && folder_of(&ours) == folder {

@@ -266,3 +266,44 @@ fn a_decompressed_copy_does_not_make_a_bag_one_of_mixed_files() {
     let said = robot.says(&["repair", "bag"]);
     assert!(!said.contains("Other programs cannot read") && !said.contains("was written"), "{said}");
 }
+
+/// A killed `ros2 bag play` leaves a truncated copy.
+#[test]
+fn a_truncated_decompressed_copy_gives_way_to_the_intact_compressed_file() {
+    for (name, other) in [("x_0.mcap", "x_1.mcap"), ("x_0.db3", "x_1.db3")] {
+        for (percent, has_metadata) in [(10, true), (10, false), (0, true), (0, false), (99, true)] {
+            let robot = Robot::new();
+            let files = written::bag(&robot.bag(), &[name, other], Mode::File);
+            let whole = zstd::decode_all(&std::fs::read(&files[0]).expect("the file")[..]).expect("it is intact");
+            std::fs::write(robot.bag().join(name), &whole[..whole.len() * percent / 100]).expect("a file");
+            if !has_metadata {
+                std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
+            }
+            let case = format!("{percent} % of {name}, with metadata: {has_metadata}");
+            for path in ["bag", &format!("bag/{name}")] {
+                let said = robot.says(&["repair", path]);
+                assert_eq!(robot.played("/a", &["bag"]), (0..10).collect::<Vec<_>>(), "{case}: {said}");
+                robot.says(&["validate", "--strict", "bag"]);
+            }
+        }
+    }
+}
+
+/// The repair refuses a damaged compressed file, and asks the user to decompress it.
+#[test]
+fn a_decompressed_copy_is_repaired_if_the_compressed_file_is_not_whole_either() {
+    for was_cut_before_compression in [true, false] {
+        let robot = Robot::new();
+        let packed = &written::bag(&robot.bag(), &["x.mcap"], Mode::File)[0];
+        let whole = zstd::decode_all(&std::fs::read(packed).expect("the file")[..]).expect("it is intact");
+        let truncated = &whole[..whole.len() - 40];
+        std::fs::write(robot.bag().join("x.mcap"), truncated).expect("a file");
+        if was_cut_before_compression {
+            std::fs::write(packed, zstd::encode_all(truncated, 0).expect("it is compressed")).expect("a file");
+        } else {
+            cut(packed);
+        }
+        assert!(robot.says(&["repair", "bag"]).contains("x.mcap is repaired"));
+        assert_eq!(robot.played("/a", &["bag"]), [0, 1, 2, 3, 4]);
+    }
+}
