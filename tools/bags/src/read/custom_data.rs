@@ -17,8 +17,12 @@ pub(crate) const KEY: &str = "custom_data";
 /// The metadata record with which a repair marks a file that had corrupted bytes, or was a truncated copy.
 pub(crate) const REPAIR_RECORD: &str = "shoal repair";
 
-/// A repair appends this to the `incomplete` entry of `metadata.yaml`. The recorder never does, so it marks a repair.
-pub(crate) const REPAIR_ADVICE: &str = "if you copy a file again, also copy or delete metadata.yaml";
+// The reasons that a repair adds to the `incomplete` entry. The first three follow the name of a file. Existing bags
+// are recognized by these texts, so they must never change.
+pub(crate) const WAS_MISSING: &str = "was missing at a repair";
+pub(crate) const WAS_TRUNCATED: &str = "had lost its end";
+pub(crate) const WAS_CORRUPTED: &str = "had corrupted bytes";
+pub(crate) const HAD_FEWER_MESSAGES: &str = "the files had fewer messages than metadata.yaml listed";
 
 /// The `custom_data` in these files. Within a recording, counts are running totals. Different recordings are summed.
 pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node {
@@ -42,7 +46,8 @@ pub(crate) fn repair_mark(file: &Path) -> Option<String> {
 
 /// Whether a repair has marked this `metadata.yaml` as incomplete.
 pub(super) fn has_repair_mark(metadata: &Metadata) -> bool {
-    metadata.at(KEY).at(INCOMPLETE).text().contains(REPAIR_ADVICE)
+    let stored = metadata.at(KEY).at(INCOMPLETE).text();
+    [WAS_MISSING, WAS_TRUNCATED, WAS_CORRUPTED, HAD_FEWER_MESSAGES].iter().any(|reason| stored.contains(reason))
 }
 
 /// Adds the reasons with which repairs have marked these files.

@@ -12,7 +12,7 @@ use crate::check::{summarize, validate};
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::read::bag::{is_empty, Bag};
-use crate::read::custom_data::REPAIR_ADVICE;
+use crate::read::custom_data::{HAD_FEWER_MESSAGES, WAS_MISSING};
 use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, folder_of, Metadata};
 use crate::read::numbered::is_own;
@@ -226,7 +226,7 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut found = Vec::new();
     for file in bag.missing() {
-        found.push(format!("{} was missing at a repair", name(&file)));
+        found.push(format!("{} {WAS_MISSING}", name(&file)));
     }
     for file in files.iter().filter(|file| file.fault_count > 0) {
         found.push(description::corrupted(&file.path));
@@ -247,10 +247,10 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
         }
     }
     if bag.listing.counts.shortfall_of(files.iter(), bag.files().count()).is_some() {
-        found.push("the files had fewer messages than metadata.yaml listed".into());
+        found.push(HAD_FEWER_MESSAGES.into());
     }
     if !found.is_empty() {
-        found.push(REPAIR_ADVICE.into());
+        found.push("if you copy a file again, also copy or delete metadata.yaml".into());
     }
     found
 }

@@ -7,7 +7,7 @@ use crate::error::{at, Error, Result};
 use crate::file::fs::{beside, replace};
 use crate::file::index::span;
 use crate::read::bag::Bag;
-use crate::read::custom_data;
+use crate::read::custom_data::{self, WAS_CORRUPTED, WAS_TRUNCATED};
 use crate::read::listing::Listing;
 use crate::read::metadata::{self, folder_of, Metadata, TOP};
 use crate::topic::profile;
@@ -72,12 +72,12 @@ fn keep(path: &Path, text: &[u8]) -> Result<PathBuf> {
 /// The text with which a file with corrupted bytes is marked as incomplete.
 pub(super) fn corrupted(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    format!("{name} had corrupted bytes, so messages may be missing or altered")
+    format!("{name} {WAS_CORRUPTED}, so messages may be missing or altered")
 }
 
 /// The same for a file that was cut after its recorder had written it.
 pub(super) fn lost_end(path: &Path) -> String {
-    format!("{} had lost its end", path.file_name().unwrap_or_default().to_string_lossy())
+    format!("{} {WAS_TRUNCATED}", path.file_name().unwrap_or_default().to_string_lossy())
 }
 
 fn set_totals(node: &mut Node, times: Option<(u64, u64)>, messages: u64) {

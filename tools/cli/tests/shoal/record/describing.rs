@@ -247,13 +247,26 @@ fn strict_validation_fails_a_bag_that_only_its_description_marks_as_incomplete()
     assert!(status == Some(1) && said.contains("x_1.mcap was missing at a repair"), "{said}");
 }
 
+/// Existing bags have these texts, so add rows but change none.
 #[test]
-fn strict_validation_only_names_what_the_recorder_has_missed() {
-    let robot = Robot::new();
-    written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
-    let marked = description(&robot).replace("driver:", "incomplete:");
-    std::fs::write(robot.bag().join("metadata.yaml"), marked).expect("a file");
-    assert!(robot.says(&["validate", "--strict", "bag"]).contains("the bag is incomplete"));
+fn strict_validation_fails_for_the_stored_reasons_of_a_repair_and_only_names_others() {
+    for (reason, expected) in [
+        // Since 0.3.0.
+        ("y.mcap was missing at a repair", 1),
+        ("y.mcap had lost its end", 1),
+        ("y.mcap had corrupted bytes, so messages may be missing or altered", 1),
+        // After 0.5.0.
+        ("the files had fewer messages than metadata.yaml listed; advice in any words", 1),
+        ("the recorder has missed messages", 0),
+    ] {
+        let robot = Robot::new();
+        written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
+        let marked = description(&robot).replace("driver: 'no: 7'", &format!("incomplete: '{reason}'"));
+        std::fs::write(robot.bag().join("metadata.yaml"), marked).expect("a file");
+        robot.says(&["validate", "bag"]);
+        let (status, said) = robot.run(&["validate", "--strict", "bag"]);
+        assert!(status == Some(expected) && said.contains(&format!("the bag is incomplete: {reason}")), "{said}");
+    }
 }
 
 /// `ros2 bag play` leaves a decompressed copy of each file that it has reached.
