@@ -1,22 +1,21 @@
 //! Writes a bag: a folder with one or more MCAP files and `metadata.yaml` (the bag's *description*).
 //!
-//! One file is open at a time. With a [`Retention`], beginning a file removes the oldest ones. A black box uses that to
-//! keep only the last seconds, and saves them with hard links after an *incident*, such as a node's death.
+//! One file is open at a time. Beginning a file removes the oldest ones, if [`ClosedFiles`] has limits.
 //! `custom_data` is rosbag2's map of free-form entries. It is stored in the description, and again in each file.
 
 use super::chunk::Chunk;
+use super::closed::{Closed, ClosedFiles};
 use super::description::{append_record, Description};
-use super::fs::{close_in_background, replace};
+use super::fs::{is_missing, remove, replace};
 use super::histories::Histories;
 use super::writer::{Compression, McapWriter, Written};
 use crate::error::{at, Error, Result};
 use crate::topic::Topic;
 use mcap::records::Metadata;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::hash::{BuildHasher, Hasher};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/reference/bag-format.md` describes.
 pub(crate) const FORMAT: &str = "5";
@@ -31,8 +30,9 @@ const MIN_BYTES_BETWEEN_CUSTOM_DATA: u64 = 1 << 20;
 /// `metadata.yaml` is rewritten once the new messages have as many bytes as that file has beyond this size.
 const SMALL_DESCRIPTION: u64 = 16 << 10;
 
+#[derive(Default)]
 pub(crate) struct BagWriter {
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// The prefix of the file names.
     name: String,
     /// A random ID by which readers recognize the files of one recording, even after they were renamed.
@@ -44,19 +44,7 @@ pub(crate) struct BagWriter {
     topics: Vec<(Topic, u64)>,
     /// The channel IDs whose topics were removed from the bag.
     free_channels: BTreeSet<u16>,
-    /// The closed files that have not been removed.
-    files: VecDeque<Closed>,
-    pub(crate) removed: usize,
-    /// Which files stay. `None`: all.
-    pub(crate) retention: Option<Retention>,
-    /// The time from the first new message to the newest one. Files age by this time, so silence expires none.
-    pub(crate) recorded: Duration,
-    /// The files from this number on are not removed, because they are the parts of the newest snapshot.
-    pub(crate) protected_from: usize,
-    /// The number of the file that was open when an unsaved incident occurred. While this is set, no file expires.
-    incident: Option<usize>,
-    /// The byte limit has removed a file that the other limits would have kept.
-    pub(crate) was_cut_short: bool,
+    pub(crate) closed: ClosedFiles,
     /// The first file that somebody removed before it was closed. Closed files may be moved away, as uploaders do.
     pub(crate) removed_while_open: Option<PathBuf>,
     /// The open file has a summary and a footer at every moment.
@@ -82,26 +70,6 @@ pub(crate) struct BagWriter {
     size_for_custom_data: u64,
 }
 
-/// When the oldest file of a bag is removed.
-#[derive(Clone, Copy)]
-pub(crate) struct Retention {
-    /// The most files, including the open one.
-    pub(crate) files: usize,
-    /// The longest time from a file's last new message to the newest message of the bag.
-    pub(crate) age: Duration,
-    /// The most bytes of the closed files. This limit never removes the newest of them.
-    pub(crate) bytes: u64,
-}
-
-struct Closed {
-    name: String,
-    written: Written,
-    /// The value of [`BagWriter::recorded`] when the file was closed.
-    closed_at: Duration,
-    /// The message count of each channel. Empty unless the file may be removed later.
-    counts: BTreeMap<u16, u64>,
-}
-
 impl BagWriter {
     pub(crate) fn create(folder: &Path, compression: Compression) -> Result<BagWriter> {
         let is_used = std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
@@ -117,44 +85,21 @@ impl BagWriter {
             id: std::hash::RandomState::new().build_hasher().finish(),
             compression,
             distribution: std::env::var("ROS_DISTRO").unwrap_or_default(),
-            topics: Vec::new(),
-            free_channels: BTreeSet::new(),
-            files: VecDeque::new(),
-            removed: 0,
-            retention: None,
-            recorded: Duration::ZERO,
-            protected_from: usize::MAX,
-            incident: None,
-            removed_while_open: None,
-            was_cut_short: false,
-            is_always_complete: false,
-            description_size: 0,
-            undescribed_bytes: 0,
-            has_unlisted_files: false,
-            new_channels: BTreeSet::new(),
-            is_durable: false,
-            open: None,
-            histories: Histories::default(),
-            custom_data: Vec::new(),
-            has_newer_custom_data: false,
-            accepts_custom_data: false,
-            size_for_custom_data: 0,
+            ..BagWriter::default()
         })
     }
 
     /// Closes the open file and begins the next one. The new file starts with `latched`, which repeats messages of
     /// earlier files.
     pub(crate) fn begin_file(&mut self, latched: &mut Chunk) -> Result<PathBuf> {
-        let number = self.files_begun();
-        let path = self.folder.join(format!("{}_{number}.mcap", self.name));
+        let path = self.folder.join(format!("{}_{}.mcap", self.name, self.files_begun()));
         let rosbag2 = self.described(&[], &[]).record();
-        let repeated = latched.len().to_string();
         let own = Metadata {
             name: OWN_RECORD.into(),
             metadata: BTreeMap::from([
                 ("format".into(), FORMAT.into()),
                 (RECORDING.into(), format!("{:016x}", self.id)),
-                ("repeated".into(), repeated),
+                ("repeated".into(), latched.len().to_string()),
             ]),
         };
         // Create the next file before closing this one: `shoal tail` treats a closed file without a successor as the
@@ -168,7 +113,7 @@ impl BagWriter {
         self.size_for_custom_data = 0;
         self.write(latched)?;
         self.accepts_custom_data = false;
-        let surplus = self.forget_oldest();
+        let surplus = subtract(&mut self.topics, self.closed.take_surplus());
         // Listing a new file can wait, because readers find it by its number. But a file must be unlisted before it is
         // removed, or readers would report it as missing.
         if surplus.is_empty() && !self.is_always_complete {
@@ -184,71 +129,22 @@ impl BagWriter {
 
     /// How many files the bag has had, including those that were removed.
     pub(crate) fn files_begun(&self) -> usize {
-        self.removed + self.files.len() + usize::from(self.open.is_some())
-    }
-
-    /// Records whether an incident waits to be saved.
-    pub(crate) fn set_has_incident(&mut self, has_incident: bool) {
-        self.incident = has_incident.then(|| self.incident.unwrap_or(self.removed + self.files.len()));
-    }
-
-    /// Whether the files since the incident fill a third of the byte limit. More would displace what led up to it.
-    pub(crate) fn is_aftermath_full(&self) -> bool {
-        let Some((incident, limits)) = self.incident.zip(self.retention) else { return false };
-        let later = self.files.iter().skip(incident.saturating_sub(self.removed));
-        later.map(|file| file.written.bytes).sum::<u64>() >= limits.bytes / 3
-    }
-
-    /// Takes the oldest files beyond the limits out of the bag, and returns their paths.
-    fn forget_oldest(&mut self) -> Vec<PathBuf> {
-        let Some(limits) = self.retention else { return Vec::new() };
-        let mut bytes: u64 = self.files.iter().map(|file| file.written.bytes).sum();
-        let mut forgotten = Vec::new();
-        while self.removed < self.protected_from {
-            let Some(oldest) = self.files.front() else { break };
-            let is_expired = self.incident.is_none() && self.recorded - oldest.closed_at > limits.age;
-            if self.files.len() < limits.files && !is_expired {
-                if bytes <= limits.bytes || self.files.len() == 1 {
-                    break;
-                }
-                self.was_cut_short = true;
-            }
-            bytes -= oldest.written.bytes;
-            forgotten.extend(self.forget(0));
-        }
-        forgotten
+        self.closed.count() + usize::from(self.open.is_some())
     }
 
     /// Takes the closed files that no longer exist out of the bag, and returns their paths.
     pub(crate) fn forget_missing(&mut self) -> Result<Vec<PathBuf>> {
-        let mut missing = Vec::new();
-        while let Some(index) = self.files.iter().position(|file| is_missing(&self.folder.join(&file.name))) {
-            missing.extend(self.forget(index));
-        }
+        let missing = subtract(&mut self.topics, self.closed.take_missing());
         if !missing.is_empty() {
             self.describe()?;
         }
         Ok(missing)
     }
 
-    /// Takes a closed file out of the bag, and returns its path.
-    fn forget(&mut self, index: usize) -> Option<PathBuf> {
-        let file = self.files.remove(index)?;
-        for (channel, count) in &file.counts {
-            self.topics[usize::from(*channel) - 1].1 -= count;
-        }
-        self.removed += 1;
-        Some(self.folder.join(file.name))
-    }
-
     /// The names of the topics of which no file has a message.
     pub(crate) fn topics_without_messages(&self) -> impl Iterator<Item = &str> {
         let used = self.topics.iter().zip(1..).filter(|(_, channel)| !self.free_channels.contains(channel));
         used.filter(|((_, count), _)| *count == 0).map(|((topic, _), _)| topic.name.as_str())
-    }
-
-    pub(crate) fn has_closed_files(&self) -> bool {
-        !self.files.is_empty()
     }
 
     pub(crate) fn set_custom_data(&mut self, custom_data: Vec<(String, String)>) -> Result<()> {
@@ -293,12 +189,11 @@ impl BagWriter {
         std::fs::create_dir(folder).map_err(at("create", folder))?;
         let mut topics: Vec<_> = self.topics.iter().map(|(topic, _)| (topic.clone(), 0)).collect();
         let mut files = Vec::new();
-        for file in &self.files {
-            let original = self.folder.join(&file.name);
-            let link = folder.join(&file.name);
-            match std::fs::hard_link(&original, &link) {
-                Ok(()) => files.push((file.name.clone(), file.written)),
-                Err(_) if is_missing(&original) => continue,
+        for file in &self.closed.files {
+            let link = folder.join(file_name(&file.path));
+            match std::fs::hard_link(&file.path, &link) {
+                Ok(()) => files.push((file_name(&link), file.written)),
+                Err(_) if is_missing(&file.path) => continue,
                 Err(error) => return Err(at("create", &link)(error)),
             }
             for (channel, count) in &file.counts {
@@ -393,21 +288,22 @@ impl BagWriter {
         let mut records = [self.described(&[], &[]).record()].into_iter().chain(histories);
         let appended = records.try_for_each(|record| append_record(&mut file, &record));
         let appended = appended.and_then(|()| file.commit());
-        let counts = if self.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
+        let counts = if self.closed.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
         let path = file.path().to_owned();
         let was_missing = is_missing(&path);
         let written = file.finish()?;
         if was_missing && is_missing(&path) {
             self.removed_while_open.get_or_insert(path.clone());
         }
-        self.files.push_back(Closed { name: file_name(&path), counts, written, closed_at: self.recorded });
+        self.closed.files.push_back(Closed { path, counts, written, closed_at: self.closed.recorded });
         appended
     }
 
     /// Replaces `metadata.yaml` atomically: a reader finds either the old text or the new text.
     fn describe(&mut self) -> Result<()> {
         let open = self.open.iter().map(|file| (file_name(file.path()), file.written()));
-        let files: Vec<_> = self.files.iter().map(|file| (file.name.clone(), file.written)).chain(open).collect();
+        let closed = self.closed.files.iter().map(|file| (file_name(&file.path), file.written));
+        let files: Vec<_> = closed.chain(open).collect();
         let text = self.described(&self.listed(&self.topics), &files).file();
         self.description_size = text.len() as u64;
         self.undescribed_bytes = 0;
@@ -427,12 +323,6 @@ impl BagWriter {
     /// A second descriptor of the open file, for the thread that syncs it to disk.
     pub(crate) fn share(&self) -> std::io::Result<Option<File>> {
         self.open.as_ref().map(McapWriter::share).transpose()
-    }
-
-    /// The paths of the closed files after the first `known` ones, and the number of files closed so far.
-    pub(crate) fn closed_files(&self, known: usize) -> (Vec<PathBuf>, usize) {
-        let new = self.files.iter().skip(known.saturating_sub(self.removed));
-        (new.map(|file| self.folder.join(&file.name)).collect(), self.removed + self.files.len())
     }
 
     pub(crate) fn open_file(&self) -> Option<&Path> {
@@ -459,34 +349,17 @@ impl BagWriter {
 
     /// The numbers of files, messages and bytes in the bag.
     pub(crate) fn totals(&self) -> (usize, u64, u64) {
-        let all = self.files.iter().map(|file| file.written).chain(self.open.iter().map(McapWriter::written));
+        let all = self.closed.files.iter().map(|file| file.written).chain(self.open.iter().map(McapWriter::written));
         all.fold((0, 0, 0), |(files, messages, bytes), one| (files + 1, messages + one.messages, bytes + one.bytes))
     }
-
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
-    }
 }
 
-/// Removes files without waiting for the file system to free their space.
-fn remove(paths: &[PathBuf]) -> Result<()> {
-    let mut open = Vec::new();
-    for path in paths {
-        open.extend(File::open(path));
-        match std::fs::remove_file(path) {
-            // Users move closed files away while the recording goes on.
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(at("remove", path)(error)),
-            _ => {}
-        }
+/// Subtracts the messages of `files` from the counts of `topics`, and returns the paths of the files.
+fn subtract(topics: &mut [(Topic, u64)], files: Vec<Closed>) -> Vec<PathBuf> {
+    for (channel, count) in files.iter().flat_map(|file| &file.counts) {
+        topics[usize::from(*channel) - 1].1 -= count;
     }
-    if !open.is_empty() {
-        close_in_background(open);
-    }
-    Ok(())
-}
-
-fn is_missing(path: &Path) -> bool {
-    matches!(path.try_exists(), Ok(false))
+    files.into_iter().map(|file| file.path).collect()
 }
 
 fn file_name(path: &Path) -> String {

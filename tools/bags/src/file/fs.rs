@@ -46,6 +46,10 @@ pub(crate) fn beside(path: &Path, ending: &str) -> PathBuf {
     name.into()
 }
 
+pub(super) fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
+}
+
 /// Creates an empty file for reading and writing. A leftover of that name is removed instead of truncated, because it
 /// may be a link to another file.
 pub(crate) fn create_fresh(path: &Path) -> Result<File> {
@@ -63,11 +67,22 @@ pub(crate) fn replace(path: &Path, text: &[u8], is_durable: bool) -> crate::erro
     renamed.inspect_err(|_| drop(std::fs::remove_file(&hidden))).map_err(at("write", path))
 }
 
-/// Closes the last descriptors of removed files in another thread, because freeing a large file takes many
-/// milliseconds.
-pub(super) fn close_in_background(files: Vec<File>) {
-    // If no thread can be started, this thread closes the files.
-    let _ = std::thread::Builder::new().name("free".into()).spawn(move || drop(files));
+/// Removes files. Another thread closes their last descriptors, because freeing a large file takes many milliseconds.
+pub(super) fn remove(paths: &[PathBuf]) -> crate::error::Result<()> {
+    let mut open = Vec::new();
+    for path in paths {
+        open.extend(File::open(path));
+        match std::fs::remove_file(path) {
+            // Users move closed files away while the recording goes on.
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(at("remove", path)(error)),
+            _ => {}
+        }
+    }
+    if !open.is_empty() {
+        // If no thread can be started, this thread closes the files.
+        let _ = std::thread::Builder::new().name("free".into()).spawn(move || drop(open));
+    }
+    Ok(())
 }
 
 pub(super) fn total_length(pieces: &[&[u8]]) -> u64 {

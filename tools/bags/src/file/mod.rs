@@ -8,6 +8,7 @@
 
 pub(crate) mod bag;
 pub(crate) mod chunk;
+pub(crate) mod closed;
 mod complete;
 pub(crate) mod description;
 pub(crate) mod format;

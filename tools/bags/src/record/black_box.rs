@@ -211,7 +211,7 @@ impl BlackBox {
     fn report(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
         self.events.drain(..).for_each(&mut *on_event);
         self.archive.report(on_event);
-        if let Some(advice) = self.advice_on_size.take_if(|_| bag.was_cut_short) {
+        if let Some(advice) = self.advice_on_size.take_if(|_| bag.closed.was_cut_short) {
             on_event(Event::Warning(format!(
                 "the black box has fewer seconds than --black-box asks for; {advice}, or add --compression lz4"
             )));
@@ -258,7 +258,7 @@ impl BlackBox {
         }
         // Stop files from expiring, so that the messages after a death do not displace those that led up to it.
         let has_incident = self.noticed().is_some();
-        bag.set_has_incident(has_incident);
+        bag.closed.set_has_incident(has_incident);
         Ok(has_incident && (requests.stop || self.is_due(bag, Instant::now())))
     }
 
@@ -285,7 +285,7 @@ impl BlackBox {
     fn is_due(&self, bag: &BagWriter, now: Instant) -> bool {
         let Some(noticed) = self.noticed() else { return false };
         let is_in_cascade = self.saved_for_deaths.is_some_and(|saved| noticed < saved + AFTERMATH);
-        now >= noticed + AFTERMATH || (bag.is_aftermath_full() && !is_in_cascade)
+        now >= noticed + AFTERMATH || (bag.closed.is_aftermath_full() && !is_in_cascade)
     }
 
     /// Saves the closed files of `bag` for the nodes that have died.
@@ -300,7 +300,7 @@ impl BlackBox {
         if self.save(bag, Incident { is_repetition, ..incident }, on_event).is_ok() || is_repetition {
             self.recent_deaths.add(cause);
         }
-        bag.set_has_incident(false);
+        bag.closed.set_has_incident(false);
     }
 
     /// Saves the closed files of `bag` at the user's request.
@@ -362,7 +362,7 @@ fn lock_folder(folder: &Path) -> Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::bag::Retention;
+    use crate::file::closed::Retention;
     use crate::Compression;
     use shoal_test_support::TempDir;
 
@@ -373,17 +373,17 @@ mod tests {
         let mut black_box = BlackBox::open(&folder, &options, 0).expect("a black box");
         let mut bag = BagWriter::create(&black_box.current(), Compression::None).expect("a bag");
         // Every aftermath fills this bag at once.
-        bag.retention = Some(Retention { files: usize::MAX, age: options.span, bytes: 0 });
+        bag.closed.retention = Some(Retention { files: usize::MAX, age: options.span, bytes: 0 });
         let first = Instant::now();
         black_box.reported = Some(first);
-        bag.set_has_incident(true);
+        bag.closed.set_has_incident(true);
         assert!(black_box.is_due(&bag, first), "the cause is saved early");
         black_box.save_for_dead_nodes(&mut bag, &mut |_| ());
 
         let saved = black_box.saved_for_deaths.expect("it was saved");
         let (soon, later) = (saved + AFTERMATH / 2, saved + AFTERMATH);
         black_box.reported = Some(soon);
-        bag.set_has_incident(true);
+        bag.closed.set_has_incident(true);
         assert!(!black_box.is_due(&bag, soon), "further deaths can join this one");
         assert!(black_box.is_due(&bag, soon + AFTERMATH));
         black_box.reported = Some(later);

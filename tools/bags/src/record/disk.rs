@@ -34,8 +34,8 @@ impl Disk {
 
     /// Asks the thread to sync everything that was written to the bag, and then to send `answers`.
     pub(super) fn sync(&mut self, bag: &BagWriter, answers: Vec<Answer>) -> Result<()> {
-        let open = bag.share().map_err(at("flush", bag.folder()))?;
-        let (closed, count) = bag.closed_files(self.closed);
+        let open = bag.share().map_err(at("flush", &bag.folder))?;
+        let (closed, count) = bag.closed.since(self.closed);
         self.closed = count;
         self.jobs.send(Job { closed, open, answers }).map_err(|_| Error::Ended)
     }

@@ -9,8 +9,9 @@ use super::options::RecordOptions;
 use super::report::{Event, OnEvent};
 use super::snapshot::{SegmentStart, SnapshotBuffer};
 use crate::error::{at, Result};
-use crate::file::bag::{BagWriter, Retention};
+use crate::file::bag::BagWriter;
 use crate::file::chunk::Chunk;
+use crate::file::closed::Retention;
 use nix::sys::resource::{getrlimit, Resource};
 use nix::sys::statfs::{statfs, MSDOS_SUPER_MAGIC};
 use std::ops::Range;
@@ -73,14 +74,14 @@ impl Output {
     pub(super) fn create(folder: &Path, options: &RecordOptions) -> Result<Output> {
         let mut bag = BagWriter::create(folder, options.compression)?;
         bag.set_custom_data(options.custom_data.clone().into_iter().collect())?;
-        bag.retention = options.max_files.map(|files| Retention { files, age: Duration::MAX, bytes: u64::MAX });
+        bag.closed.retention = options.max_files.map(|files| Retention { files, age: Duration::MAX, bytes: u64::MAX });
         let mut max_size = options.max_size.unwrap_or(u64::MAX);
         let mut max_duration = options.max_duration.unwrap_or(Duration::MAX);
         if let Some(black_box) = &options.black_box {
             max_size = black_box.bytes / FILES_PER_SIZE;
             max_duration = black_box.span / FILES_PER_SPAN;
             let bytes = black_box.bytes - 2 * max_size;
-            bag.retention = Some(Retention { files: usize::MAX, age: black_box.span, bytes });
+            bag.closed.retention = Some(Retention { files: usize::MAX, age: black_box.span, bytes });
             bag.is_always_complete = true;
         }
         Ok(Output {
@@ -114,7 +115,7 @@ impl Output {
     /// Advances the time by which the closed files age to that of a new message.
     pub(super) fn on_message(&mut self, time: Duration) {
         let newest = self.newest_message.get_or_insert(time);
-        self.bag.recorded += time.saturating_sub(*newest);
+        self.bag.closed.recorded += time.saturating_sub(*newest);
         *newest = time.max(*newest);
     }
 
@@ -128,7 +129,7 @@ impl Output {
 
     /// The numbers of the files that the bag has.
     pub(super) fn files(&self) -> Range<usize> {
-        self.bag.removed..self.bag.files_begun()
+        self.bag.closed.removed..self.bag.files_begun()
     }
 
     /// Whether a message of this channel is in the bag, or pending.
@@ -219,7 +220,9 @@ impl Output {
             return Ok(());
         }
         match &mut self.snapshots {
-            Some(buffer) => self.chunk = buffer.push(std::mem::take(&mut self.chunk), self.episode, self.bag.recorded),
+            Some(buffer) => {
+                self.chunk = buffer.push(std::mem::take(&mut self.chunk), self.episode, self.bag.closed.recorded)
+            }
             None => self.chunk.write_all_but(late, |chunk| self.bag.write(chunk))?,
         }
         Ok(())
@@ -234,7 +237,7 @@ impl Output {
     /// Flushes, and protects the coming files from removal. Call this before [`write_snapshot`](Self::write_snapshot).
     pub(super) fn prepare_snapshot(&mut self) -> Result<()> {
         self.flush()?;
-        self.bag.protected_from = self.bag.files_begun();
+        self.bag.closed.protected_from = Some(self.bag.files_begun());
         if self.snapshots.as_mut().is_some_and(SnapshotBuffer::mark_written) {
             self.overlapping_file = self.bag.files_begun();
         }
@@ -243,7 +246,7 @@ impl Output {
 
     /// Whether the bag has two snapshots with the same messages.
     pub(super) fn has_overlap(&self) -> bool {
-        self.bag.removed < self.overlapping_file
+        self.bag.closed.removed < self.overlapping_file
     }
 
     /// Writes the buffered messages to a new file for each episode, or to several if the system limits their size.

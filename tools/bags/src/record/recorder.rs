@@ -41,7 +41,7 @@ const MAX_NAME_LENGTH: usize = 247;
 /// A sentence about the topics that have sent nothing to a passive recorder.
 fn describe_silent_topics(options: &RecordOptions, output: &Output) -> Option<String> {
     let silent = output.bag.topics_without_messages().filter(|name| options.is_passive_for(name));
-    describe_silent(silent, output.bag.was_cut_short)
+    describe_silent(silent, output.bag.closed.was_cut_short)
 }
 
 /// Records topics to a bag.
@@ -145,7 +145,7 @@ impl Recorder {
         }
         self.publish_split_events(on_event);
         let closed = closed.and(self.output.disk.finish()).and(counted);
-        let mut folder = self.output.bag.folder().to_owned();
+        let mut folder = self.output.bag.folder.clone();
         let closed = match (&end, self.black_box) {
             // After a failure or on a full disk, leave the bag in place. The next recorder saves it as a crash.
             (End::Failed(_) | End::DiskFull(_), _) | (_, None) => closed,
@@ -338,7 +338,7 @@ impl Recorder {
         self.intake.warn_without_clock(on_event);
         self.output.forget_missing_files(on_event)?;
         // Split only if needed: files without new messages never expire, and would pile up in a restart loop.
-        if self.output.has_new_messages() || !self.output.bag.has_closed_files() {
+        if self.output.has_new_messages() || self.output.bag.closed.files.is_empty() {
             self.intake.split(&mut self.output, on_event)?;
         }
         if let Some(note) = describe_silent_topics(&self.options, &self.output) {
@@ -365,7 +365,7 @@ impl Recorder {
             let more_came = is_sorted_by_wall_time && self.intake.subscriptions().any(|it| it.has_data());
             let late = if more_came { self.intake.taken_until + 1..wall_time() } else { 0..0 };
             self.output.flush_all_but(&late)?;
-            let free = free_space(self.output.bag.folder())?;
+            let free = free_space(&self.output.bag.folder)?;
             if free < self.options.min_free {
                 return Ok(Some(End::DiskFull(free)));
             }

@@ -33,7 +33,7 @@ impl SplitEvents {
 
     /// Publishes the events of the files that were closed since the last call.
     pub(super) fn publish(&mut self, bag: &BagWriter) -> Result<()> {
-        let (closed, count) = bag.closed_files(self.announced);
+        let (closed, count) = bag.closed.since(self.announced);
         self.announced = count;
         for (index, file) in closed.iter().enumerate() {
             let next = closed.get(index + 1).map(AsRef::as_ref).or(bag.open_file());
