@@ -142,12 +142,6 @@ impl Output {
         self.bag.size_of_file() != self.initial_size || !self.chunk.is_empty()
     }
 
-    /// Brings the files and the counts in the black box's `metadata.yaml` up to date.
-    pub(super) fn update_black_box(&mut self, on_event: OnEvent<'_>) -> Result<()> {
-        self.forget_missing_files(on_event)?;
-        self.bag.update_description()
-    }
-
     /// Flushes the pending messages to the open file, and begins another file that starts with `latched`.
     pub(super) fn begin_file(&mut self, latched: &mut Chunk) -> Result<PathBuf> {
         self.flush()?;

@@ -44,6 +44,20 @@ fn describe_silent_topics(options: &RecordOptions, output: &Output) -> Option<St
     describe_silent(silent, output.bag.closed.was_cut_short)
 }
 
+/// Opens the black box if `options` ask for one, and adjusts their limits to it.
+fn open_black_box(options: &mut RecordOptions, context: &Arc<Context>) -> Result<Option<BlackBox>> {
+    let Some(wanted) = &mut options.black_box else { return Ok(None) };
+    let mut black_box = BlackBox::open(&options.folder, wanted, options.min_free)?;
+    // A node may die as soon as the caller has announced the recorder, and before the first round.
+    black_box.watch_graph(context)?;
+    wanted.bytes = black_box.size;
+    // A black box in a tmpfs has checked its room there already, and checks the disk before each copy.
+    if wanted.memory.is_some() {
+        options.min_free = 0;
+    }
+    Ok(Some(black_box))
+}
+
 /// Records topics to a bag.
 pub struct Recorder {
     options: RecordOptions,
@@ -56,13 +70,13 @@ pub struct Recorder {
     split_events: Option<SplitEvents>,
     /// The losses that the bag lists, and when they were counted.
     losses: Losses,
-    counted: Instant,
+    last_loss_count: Instant,
     /// How many resets of the clock the bag lists.
-    resets: u64,
+    clock_resets: u64,
     /// The domain's files were removed, so nodes that start now cannot find the recorder. The bag is marked as such.
     is_cut_off: bool,
-    begun: Instant,
-    reported: Instant,
+    start: Instant,
+    last_report: Instant,
     // Dropped last, because the subscriptions belong to the node and its context.
     node: Arc<Node>,
     context: Arc<Context>,
@@ -91,17 +105,7 @@ impl Recorder {
         };
         let discovery = Discovery::new(&node, &options)?;
         let intake = Intake::new(&node, &options)?;
-        let mut black_box = None;
-        if let Some(wanted) = &mut options.black_box {
-            let opened = black_box.insert(BlackBox::open(&options.folder, wanted, options.min_free)?);
-            // A node may die as soon as the caller has announced the recorder, and before the first round.
-            opened.watch_graph(&context)?;
-            wanted.bytes = opened.size;
-            // A black box in a tmpfs has checked its room there already, and checks the disk before each copy.
-            if wanted.memory.is_some() {
-                options.min_free = 0;
-            }
-        }
+        let black_box = open_black_box(&mut options, &context)?;
         let folder = black_box.as_ref().map_or(options.folder.clone(), BlackBox::current);
         let now = Instant::now();
         Ok(Recorder {
@@ -113,11 +117,11 @@ impl Recorder {
             unseen: UnseenTopics::default(),
             split_events: None,
             losses: Losses::default(),
-            counted: now,
-            resets: 0,
+            last_loss_count: now,
+            clock_resets: 0,
             is_cut_off: false,
-            begun: now,
-            reported: now,
+            start: now,
+            last_report: now,
             options,
             node,
             context,
@@ -129,41 +133,47 @@ impl Recorder {
         self.control.clone()
     }
 
-    /// Records until a stop is requested, the disk is full or an error occurs. In each case the file is closed if
-    /// possible.
+    /// Records until a stop is requested, the disk is full or an error occurs. Then closes the file, if possible.
     pub fn run(mut self, on_event: OnEvent<'_>) -> Report {
         let server = self.serve(on_event);
         self.offer_split_events(on_event);
-        let end = self.record(on_event).unwrap_or_else(End::Failed);
+        let mut end = self.record(on_event).unwrap_or_else(End::Failed);
         self.control.close();
         drop(server);
         let counted = self.count_losses(on_event).and(self.check_domain());
         let notes = self.notes();
+        let closed = self.close_files(on_event);
+        let removal = self.error_of_removed_files();
+        let mut closed = closed.and(self.output.disk.finish()).and(counted);
+        let mut folder = self.output.bag.folder.clone();
+        // After a failure or on a full disk, leave the bag in place. The next recorder saves it as a crash.
+        let may_save = closed.is_ok() && !matches!(end, End::Failed(_) | End::DiskFull(_));
+        if let Some(black_box) = self.black_box.filter(|_| may_save) {
+            match black_box.close(on_event) {
+                Ok(saved) => folder = saved,
+                Err(error) => closed = Err(error),
+            }
+        }
+        if !matches!(end, End::Failed(_)) {
+            end = closed.err().or(removal).map_or(end, End::Failed);
+        }
+        let (files, messages, bytes) = self.output.bag.totals();
+        Report { folder, end, files, messages, bytes, losses: self.losses, missing: self.discovery.missing(), notes }
+    }
+
+    fn close_files(&mut self, on_event: OnEvent<'_>) -> Result<()> {
         let mut closed = self.output.bag.close_file();
         if self.black_box.is_some() {
             closed = closed.and(self.output.forget_missing_files(on_event));
         }
         self.publish_split_events(on_event);
-        let closed = closed.and(self.output.disk.finish()).and(counted);
-        let mut folder = self.output.bag.folder.clone();
-        let closed = match (&end, self.black_box) {
-            // After a failure or on a full disk, leave the bag in place. The next recorder saves it as a crash.
-            (End::Failed(_) | End::DiskFull(_), _) | (_, None) => closed,
-            (_, Some(black_box)) => closed.and_then(|()| black_box.close(on_event)).map(|saved| folder = saved),
-        };
-        let closed = closed.and_then(|()| match self.output.bag.removed_while_open.take() {
-            // A black box has only warned about the removed file, which is not an error there.
-            Some(path) if self.options.black_box.is_none() => Err(Error::FileRemoved { path }),
-            _ if self.is_cut_off => Err(Error::CutOff),
-            _ => Ok(()),
-        });
-        let end = match (end, closed) {
-            (End::Failed(first), _) => End::Failed(first),
-            (_, Err(error)) => End::Failed(error),
-            (end, Ok(())) => end,
-        };
-        let (files, messages, bytes) = self.output.bag.totals();
-        Report { folder, end, files, messages, bytes, losses: self.losses, missing: self.discovery.missing(), notes }
+        closed
+    }
+
+    /// The error if somebody has removed the open file, of which a black box only warns, or the files of the domain.
+    fn error_of_removed_files(&self) -> Option<Error> {
+        let removed = self.output.bag.removed_while_open.clone().filter(|_| self.options.black_box.is_none());
+        removed.map(|path| Error::FileRemoved { path }).or(self.is_cut_off.then_some(Error::CutOff))
     }
 
     /// One sentence for each thing that the user should know about the options and the recording.
@@ -188,8 +198,8 @@ impl Recorder {
             notes.push(format!("messages that came before the first one of /clock are left out: {count}"));
         }
         if self.intake.clock.has_rivals {
-            notes
-                .push("the publishers of /clock disagree, and the log times are those of the one that is ahead".into());
+            let note = "the publishers of /clock disagree, and the log times are those of the one that is ahead";
+            notes.push(note.into());
         }
         let has_limit = self.options.max_size.is_some() || self.options.max_duration.is_some();
         let can_rotate = has_limit || self.options.snapshots.is_some() || self.output.bag.files_begun() > 1;
@@ -207,8 +217,7 @@ impl Recorder {
             .ok()
     }
 
-    /// Creates the publisher that announces closed files. A black box has none, because it removes its files in
-    /// seconds.
+    /// Creates the publisher that announces closed files. A black box has none, because its files are short-lived.
     fn offer_split_events(&mut self, on_event: OnEvent<'_>) {
         if self.options.services.is_none() || self.black_box.is_some() {
             return;
@@ -220,7 +229,8 @@ impl Recorder {
     }
 
     fn publish_split_events(&mut self, on_event: OnEvent<'_>) {
-        if let Some(Err(error)) = self.split_events.as_mut().map(|events| events.publish(&self.output.bag)) {
+        let published = self.split_events.as_mut().map(|events| events.publish(&self.output.bag));
+        if let Some(Err(error)) = published {
             on_event(Event::Warning(format!("a closed file is not announced on {}: {error}", split_events::TOPIC)));
         }
     }
@@ -230,77 +240,81 @@ impl Recorder {
             on_event(Event::File(self.output.begin_file(&mut Chunk::default())?));
         }
         loop {
-            let (mut requests, Waiters { flushes, confirmations }) = self.control.take();
-            // A passive recorder ignores lock-step: an older player would include it in the run, but never give it a
-            // turn.
-            let step_state = if self.options.is_passive { StepState::Free } else { self.context.step_state() };
-            requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
-            let is_asked = requests.stop || !flushes.is_empty() || !confirmations.is_empty();
-            self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
-            // In lock-step, a postponed scan must happen now, even if the graph changed before the run: no step waits
-            // for it.
-            let is_stepped = self.options.ends_with_lock_step || step_state == StepState::Running;
-            // A request must not affect earlier messages, not even those of a publisher that no scan has found yet.
-            if requests.is_new || is_asked || (is_stepped && self.discovery.is_due) {
-                self.discovery.force_scan();
-            }
-            // Outside its turn, the recorder could take a message before the `/clock` message that precedes it.
-            let may_take = is_asked || step_state != StepState::Held;
-            let round = Round { requests, may_take, is_asked, must_flush: !flushes.is_empty() };
-            let done = self.step(round, on_event);
+            let (requests, waiters) = self.control.take();
+            let round = self.plan_round(requests, &waiters);
+            let outcome = self.run_round(round, on_event);
             self.publish_split_events(on_event);
-            let failure = done.as_ref().err().map(ToString::to_string);
-            answer(&confirmations, failure.as_deref());
-            match failure {
-                None if !flushes.is_empty() => self.output.sync(flushes)?,
-                _ => answer(&flushes, failure.as_deref()),
+            let failure = outcome.as_ref().err().map(ToString::to_string);
+            answer(&waiters.confirmations, failure.as_deref());
+            if failure.is_none() && round.must_flush {
+                self.output.sync(waiters.flushes)?;
+            } else {
+                answer(&waiters.flushes, failure.as_deref());
             }
-            let (taken, end) = done?;
+            let (has_taken, end) = outcome?;
             if let Some(end) = end {
                 return Ok(end);
             }
-            self.report(on_event)?;
-            self.wait_for_next_round(taken && !self.intake.clock.is_in_lock_step)?;
+            self.check_and_report(on_event)?;
+            self.wait_for_next_round(has_taken && !self.intake.clock.is_in_lock_step)?;
         }
     }
 
-    /// Runs one round. Returns whether any message was taken, and the reason if the recording ends.
-    fn step(&mut self, round: Round, on_event: OnEvent<'_>) -> Result<(bool, Option<End>)> {
+    /// Decides what the next round does, and forces a scan of the graph if the round needs one.
+    fn plan_round(&mut self, mut requests: Requests, waiters: &Waiters) -> Round {
+        // A passive recorder ignores lock-step: an older player would include it in the run, but never give it a turn.
+        let step_state = if self.options.is_passive { StepState::Free } else { self.context.step_state() };
+        requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
+        let must_flush = !waiters.flushes.is_empty();
+        let is_urgent = requests.stop || must_flush || !waiters.confirmations.is_empty();
+        self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
+        // In lock-step, no step waits for a postponed scan. So scan now, even if the graph changed before the run.
+        let uses_lock_step = self.options.ends_with_lock_step || step_state == StepState::Running;
+        // A request must not affect earlier messages, not even those of a publisher that no scan has found yet.
+        if requests.is_new || is_urgent || (uses_lock_step && self.discovery.is_due) {
+            self.discovery.force_scan();
+        }
+        // Outside its turn, the recorder could take a message before the `/clock` message that precedes it.
+        Round { requests, may_take: is_urgent || step_state != StepState::Held, is_urgent, must_flush }
+    }
+
+    /// Returns whether any message was taken, and the reason if the recording ends.
+    fn run_round(&mut self, round: Round, on_event: OnEvent<'_>) -> Result<(bool, Option<End>)> {
         if self.discovery.time_to_scan() == Some(Duration::ZERO) {
-            let missed = self.discovery.missed();
-            self.discovery.scan(&self.node, |found| self.intake.join(found, &mut self.output, on_event))?;
-            self.forget_ended_topics();
-            let has_missed = self.discovery.missed() != missed;
-            if std::mem::take(&mut self.discovery.offers.have_changed) || has_missed {
-                self.store_custom_data()?;
-            }
-            if let Some(black_box) = &mut self.black_box {
-                black_box.watch_graph(&self.context)?;
-                if self.options.is_passive {
-                    self.unseen.update(&graph::entries(&self.context)?);
-                }
-            }
+            self.scan_graph(on_event)?;
         }
         // Take messages before handling requests, so that a request does not affect messages sent before it.
-        let taken = round.may_take && self.intake.round(&mut self.output, on_event)?;
-        let was_reset = self.intake.clock.episode() != self.resets;
-        if round.is_asked || round.requests.snapshot || was_reset || self.counted.elapsed() >= LOSS_PERIOD {
+        let has_taken = if round.may_take { self.intake.round(&mut self.output, on_event)? } else { false };
+        let was_reset = self.intake.clock.episode() != self.clock_resets;
+        if round.is_urgent || round.requests.snapshot || was_reset || self.last_loss_count.elapsed() >= LOSS_PERIOD {
             self.count_losses(on_event)?;
         }
         self.apply_requests(round.requests, on_event)?;
-        Ok((taken, self.write_what_is_due(round, on_event)?))
+        Ok((has_taken, self.write_what_is_due(round, on_event)?))
     }
 
-    /// Drops the topics that have lost their publishers, and have nothing left in the bag. Call this right after a
-    /// scan: a publisher that the scan missed then has no message in the bag yet, and the next scan subscribes to it
-    /// again.
-    fn forget_ended_topics(&mut self) {
-        let unused = self.discovery.gone().filter(|key| self.intake.is_unused(key, &self.output));
-        let unused: Vec<_> = unused.cloned().collect();
+    fn scan_graph(&mut self, on_event: OnEvent<'_>) -> Result<()> {
+        let missed_before = self.discovery.missed();
+        self.discovery.scan(&self.node, |found| self.intake.join(found, &mut self.output, on_event))?;
+        // Drop the topics that have lost their publishers, and have nothing left in the bag. That is safe only now: a
+        // publisher that the scan missed has no message in the bag yet, and the next scan subscribes to it again.
+        let unused: Vec<_> =
+            self.discovery.gone().filter(|key| self.intake.is_unused(key, &self.output)).cloned().collect();
         for key in &unused {
             self.intake.remove(key, &mut self.output);
         }
         self.discovery.forget(&unused);
+        let have_offers_changed = std::mem::take(&mut self.discovery.offers.have_changed);
+        if have_offers_changed || self.discovery.missed() != missed_before {
+            self.store_custom_data()?;
+        }
+        if let Some(black_box) = &mut self.black_box {
+            black_box.watch_graph(&self.context)?;
+            if self.options.is_passive {
+                self.unseen.update(&graph::entries(&self.context)?);
+            }
+        }
+        Ok(())
     }
 
     fn apply_requests(&mut self, requests: Requests, on_event: OnEvent<'_>) -> Result<()> {
@@ -356,15 +370,16 @@ impl Recorder {
     /// Flushes, splits the file or ends the recording, whichever is due.
     fn write_what_is_due(&mut self, round: Round, on_event: OnEvent<'_>) -> Result<Option<End>> {
         if round.requests.stop {
-            return self.output.flush().map(|()| Some(End::Stopped));
+            self.output.flush()?;
+            return Ok(Some(End::Stopped));
         }
         if round.must_flush || self.output.is_due() {
             // This round may have taken a message that arrived during the round, while an earlier message of another
             // topic is still pending. The later message then waits, so that chunks do not overlap in time.
             let is_sorted_by_wall_time = !round.must_flush && !self.options.uses_sim_time;
-            let more_came = is_sorted_by_wall_time && self.intake.subscriptions().any(|it| it.has_data());
-            let late = if more_came { self.intake.taken_until + 1..wall_time() } else { 0..0 };
-            self.output.flush_all_but(&late)?;
+            let has_more = is_sorted_by_wall_time && self.intake.subscriptions().any(|it| it.has_data());
+            let postponed = if has_more { self.intake.taken_until + 1..wall_time() } else { 0..0 };
+            self.output.flush_all_but(&postponed)?;
             let free = free_space(&self.output.bag.folder)?;
             if free < self.options.min_free {
                 return Ok(Some(End::DiskFull(free)));
@@ -379,11 +394,11 @@ impl Recorder {
     }
 
     /// Does the periodic housekeeping, and reports the progress.
-    fn report(&mut self, on_event: OnEvent<'_>) -> Result<()> {
-        if self.reported.elapsed() < PROGRESS_PERIOD {
+    fn check_and_report(&mut self, on_event: OnEvent<'_>) -> Result<()> {
+        if self.last_report.elapsed() < PROGRESS_PERIOD {
             return Ok(());
         }
-        self.reported = Instant::now();
+        self.last_report = Instant::now();
         self.check_domain()?;
         // Unused topics are dropped only after a scan, so request one.
         if self.discovery.gone().any(|key| self.intake.is_unused(key, &self.output)) {
@@ -392,13 +407,15 @@ impl Recorder {
         self.output.has_ended_topic = self.discovery.ended().any(|key| self.intake.ends_with_file(key, &self.output));
         if let Some(black_box) = &mut self.black_box {
             black_box.warn_of_hangs(&self.context, on_event);
-            self.output.update_black_box(on_event)?;
+            self.output.forget_missing_files(on_event)?;
+            self.output.bag.update_description()?;
         }
-        if let Some(text) = self.unseen.warning(&self.context, self.intake.recorded_topics(&self.output)) {
+        let warning = self.unseen.warning(&self.context, self.intake.recorded_topics(&self.output));
+        if let Some(text) = warning {
             on_event(Event::Warning(text));
         }
         on_event(Event::Progress(Progress {
-            elapsed: self.begun.elapsed(),
+            elapsed: self.start.elapsed(),
             topics: self.intake.topic_count(),
             messages: self.output.messages(),
             bytes: self.output.bag.totals().2,
@@ -408,27 +425,25 @@ impl Recorder {
         Ok(())
     }
 
-    /// Counts the losses and the resets of the clock, and stores them in the bag at once, so that the bag has them even
-    /// if the recorder is killed.
+    /// Counts the losses and the resets of the clock, and stores them at once, in case the recorder is killed.
     fn count_losses(&mut self, on_event: OnEvent<'_>) -> Result<()> {
-        self.counted = Instant::now();
+        self.last_loss_count = Instant::now();
         let losses = self.intake.losses(&self.output);
         let resets = self.intake.clock.episode();
         let has_expired = self.discovery.expire_misses(&self.output.files());
-        if losses == self.losses && resets == self.resets && !has_expired {
+        if losses == self.losses && resets == self.clock_resets && !has_expired {
             return Ok(());
         }
         for topic in losses.dropped.keys().filter(|topic| !self.losses.dropped.contains_key(*topic)) {
             on_event(Event::Dropping { topic: topic.clone() });
         }
-        self.resets = resets;
+        self.clock_resets = resets;
         self.control.set_losses(losses.clone());
         self.losses = losses;
         self.store_custom_data()
     }
 
-    /// Marks the bag as incomplete if the files of the domain were removed. Recording continues, because the nodes that
-    /// are already connected still reach the recorder.
+    /// Marks the bag as incomplete if the domain's files were removed. Recording continues for the connected nodes.
     fn check_domain(&mut self) -> Result<()> {
         if self.is_cut_off || !self.context.is_cut_off() {
             return Ok(());
@@ -441,7 +456,7 @@ impl Recorder {
         let mut entries = self.options.custom_data.clone();
         entries.extend(self.losses.custom_data());
         entries.extend(self.discovery.offers.custom_data.clone());
-        entries.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
+        entries.extend((self.clock_resets > 0).then(|| (CLOCK_RESETS.into(), self.clock_resets.to_string())));
         entries.extend(self.discovery.missed().map(|reason| (INCOMPLETE.into(), reason.into())));
         entries.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
         if self.output.has_overlap() {
@@ -460,7 +475,7 @@ impl Recorder {
             let to_flush = (!self.output.chunk.is_empty()).then(|| self.output.time_to_flush());
             let to_save = self.black_box.as_ref().and_then(BlackBox::time_to_save);
             let times = [self.discovery.time_to_scan(), to_flush, to_save].into_iter().flatten();
-            time = times.fold(PROGRESS_PERIOD.saturating_sub(self.reported.elapsed()), Duration::min);
+            time = times.fold(PROGRESS_PERIOD.saturating_sub(self.last_report.elapsed()), Duration::min);
             items.push(Waitable::Guard(self.control.guard()));
             let subscriptions = self.intake.clock.subscription.iter().chain(self.intake.subscriptions());
             items.extend(subscriptions.map(|subscription| Waitable::Subscription(subscription)));
@@ -477,6 +492,6 @@ struct Round {
     requests: Requests,
     may_take: bool,
     /// The recording ends, or a thread waits for an answer.
-    is_asked: bool,
+    is_urgent: bool,
     must_flush: bool,
 }
