@@ -1,8 +1,5 @@
 //! Runs one link, from its handshake to its end. `outward` and `inward` carry batches between Zenoh's local socket and
-//! the network. `watch` checks the link periodically, and closes it with an error if it should be reconnected.
-//!
-//! A link has an *alternative* if a second connection to the same peer (a *standby*) waits in its handshake, or if a
-//! new connection would use another network interface. Such a link fails over as soon as TCP stalls.
+//! the network. `watch` closes the link with an error when its `Watchdog` finds that it should be reconnected.
 
 #[cfg(test)]
 mod tests;
@@ -17,7 +14,8 @@ use super::pacer::Pacer;
 use super::peer::Peer;
 use super::pieces::mask_of;
 use super::queue::{Packet, Popped, Queue};
-use super::tcp::{self, Meter};
+use super::tcp;
+use super::watchdog::{Watchdog, FAILOVER_TIMEOUT};
 use parking_lot::Mutex;
 use shoal_bridge_core::options::{LinkOptions, Quotas};
 use shoal_bridge_core::rejections::Excess;
@@ -28,9 +26,9 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::net::UnixStream;
+use tokio::net::{unix, UnixStream};
 use tokio::sync::{mpsc, Notify};
 use tokio::time::timeout;
 use zenoh_protocol::core::Priority;
@@ -41,24 +39,6 @@ const MAX_WRITE_BYTES: usize = 60 << 10;
 
 /// How often a link checks its time limits.
 const TICK: Duration = Duration::from_millis(250);
-
-/// A link with an alternative is closed when TCP has received no acknowledgement for this time plus two round trips. It
-/// is checked five times in this time, and sends keep-alives while idle, so that there is something to acknowledge.
-const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
-
-/// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
-/// disconnects and reconnects between two computations gets none. The gateway assumes this case, and connects again, if
-/// one side has declared nothing and the peer has sent no declaration for this long.
-const ROUTE_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// `ROUTE_TIMEOUT` doubles after each link that finds no route, at most this many times: Zenoh may merely be slow.
-const MAX_DOUBLINGS: u32 = 4;
-
-/// The peer's initial declarations count as complete once the link is older than this and the peer pauses.
-const MIN_STARTUP_TIME: Duration = Duration::from_secs(30);
-
-/// On a link older than this, the initial declarations count as complete even if the peer has not paused.
-const MAX_STARTUP_TIME: Duration = Duration::from_secs(600);
 
 /// The queue of a link may hold two messages of the maximum size, plus this many bytes.
 const SPARE_QUEUE_BYTES: usize = 64 << 20;
@@ -83,16 +63,9 @@ struct State<'a> {
     /// The link. `None` during the handshake.
     link: Option<Arc<Link>>,
     datagrams: Option<Datagrams>,
-    meter: Meter,
-    has_alternative: bool,
-    /// When the peer last declared something, or the handshake was done.
-    last_declared: Instant,
+    watchdog: Watchdog<'a>,
     /// When a packet was last queued for the network stream.
     last_queued: Instant,
-    /// Whether the peer has declared anything. `None`: not yet, but `ROUTE_TIMEOUT` has not passed.
-    has_declared: Option<bool>,
-    /// The peer has exceeded its quota of nodes and endpoints: when to connect again and count them from zero.
-    recount_at: Option<Instant>,
 }
 
 struct Connection<'a> {
@@ -116,7 +89,7 @@ pub(super) async fn run(
     let connection = Connection::new(Inspector::new(setup.options.quotas, setup.filter.take()), setup, received);
     let (from_network, to_network) = tokio::io::split(network);
     let (from_zenoh, to_zenoh) = local.split();
-    let to_zenoh = tokio::sync::Mutex::new(to_zenoh);
+    let to_zenoh = ToZenoh::new(to_zenoh);
     let Err(end) = tokio::select! {
         end = connection.outward(from_zenoh, to_network) => end,
         end = connection.inward(from_network, &to_zenoh) => end,
@@ -141,6 +114,7 @@ async fn close_local(mut local: UnixStream) {
 }
 
 type End = io::Result<Infallible>;
+type ToZenoh<'a> = tokio::sync::Mutex<unix::WriteHalf<'a>>;
 
 impl<'a> Connection<'a> {
     fn new(inspector: Inspector, setup: Setup<'a>, received: mpsc::Sender<Received>) -> Self {
@@ -150,12 +124,8 @@ impl<'a> Connection<'a> {
             handshake: Handshake::default(),
             link: None,
             datagrams: None,
-            meter: Meter::default(),
-            has_alternative: false,
-            last_declared: begun,
+            watchdog: Watchdog::new(setup.links, begun),
             last_queued: begun,
-            has_declared: None,
-            recount_at: None,
         };
         Self {
             setup,
@@ -264,11 +234,7 @@ impl<'a> Connection<'a> {
         (batches, queue.has_bulk())
     }
 
-    async fn inward(
-        &self,
-        network: impl AsyncRead + Unpin,
-        zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>,
-    ) -> End {
+    async fn inward(&self, network: impl AsyncRead + Unpin, zenoh: &ToZenoh<'_>) -> End {
         let mut network = BufReader::new(network);
         loop {
             let batch = Batch::read(&mut network, || self.is_receiving.store(true, Ordering::Relaxed)).await?;
@@ -279,10 +245,15 @@ impl<'a> Connection<'a> {
 
     /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link
     /// timeout.
-    async fn keep_zenoh_alive(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
+    async fn keep_zenoh_alive(&self, zenoh: &ToZenoh<'_>) -> End {
         loop {
             tokio::time::sleep(TICK).await;
-            if self.is_receiving.swap(false, Ordering::Relaxed) && self.record_progress() {
+            let is_receiving = self.is_receiving.swap(false, Ordering::Relaxed);
+            if !is_receiving {
+                continue;
+            }
+            let is_open = self.record_progress();
+            if is_open {
                 write_all(&mut *zenoh.lock().await, &[Batch::keep_alive()]).await?;
             }
         }
@@ -291,18 +262,11 @@ impl<'a> Connection<'a> {
     /// Records that part of a batch has arrived. Returns whether the handshake is done.
     fn record_progress(&self) -> bool {
         let state = &mut *self.state.lock();
-        if state.has_declared.is_none() {
-            // The batch may have the peer's first declarations.
-            state.last_declared = Instant::now();
-        }
+        state.watchdog.record_progress();
         state.link.is_some()
     }
 
-    async fn datagrams(
-        &self,
-        mut all: mpsc::Receiver<Received>,
-        zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>,
-    ) -> End {
+    async fn datagrams(&self, mut all: mpsc::Receiver<Received>, zenoh: &ToZenoh<'_>) -> End {
         while let Some(datagram) = all.recv().await {
             let batch = self.state.lock().datagrams.as_mut().and_then(|datagrams| datagrams.open(datagram));
             if let Some(batch) = batch {
@@ -312,7 +276,7 @@ impl<'a> Connection<'a> {
         std::future::pending().await
     }
 
-    async fn deliver(&self, batch: &Batch, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> io::Result<()> {
+    async fn deliver(&self, batch: &Batch, zenoh: &ToZenoh<'_>) -> io::Result<()> {
         let (batches, active_link) = {
             let state = &mut *self.state.lock();
             let mut batches = Vec::from_iter(self.inspect(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
@@ -336,10 +300,11 @@ impl<'a> Connection<'a> {
         while active_link.strong_count() > 0 {
             tokio::time::sleep(FAILOVER_TIMEOUT / 10).await;
         }
-        if !self.state.lock().handshake.reserve(self.setup.links) {
+        let is_reserved = self.state.lock().handshake.reserve(self.setup.links);
+        if !is_reserved {
             return Err(closed(MAX_LINKS));
         }
-        // Zenoh has to compute its routes without the peer first. See `ROUTE_TIMEOUT`.
+        // Zenoh has to compute its routes without the peer first. See `watchdog::ROUTE_TIMEOUT`.
         let since_end = self.setup.links.lost().map_or(TICK, |lost| lost.elapsed());
         tokio::time::sleep(TICK.saturating_sub(since_end)).await;
         Ok(())
@@ -361,17 +326,8 @@ impl<'a> Connection<'a> {
             self.open(state);
         }
         match (direction, &state.link) {
-            (Direction::In, Some(link)) if inspection.has_declaration => {
-                state.last_declared = Instant::now();
-                if state.has_declared != Some(true) {
-                    state.has_declared = Some(true);
-                    self.setup.links.forget_undeclared(link.session);
-                }
-            }
-            (Direction::Out, Some(link)) if inspection.has_token && !link.is_routed.swap(true, Ordering::Relaxed) => {
-                self.setup.links.unrouted.store(0, Ordering::Relaxed);
-                (self.setup.links.wake)();
-            }
+            (Direction::In, Some(link)) if inspection.has_declaration => state.watchdog.record_declaration(link),
+            (Direction::Out, Some(link)) if inspection.has_token => state.watchdog.record_route(link),
             _ => {}
         }
         match &mut state.datagrams {
@@ -379,11 +335,8 @@ impl<'a> Connection<'a> {
             _ => {}
         }
         for excess in inspection.excesses {
-            // When a router beyond the peer disconnects, its nodes and endpoints are not withdrawn. So this link's
-            // count of entities may be too high by now: connect again to count from zero.
             if excess == Excess::Entities && state.handshake.is_router() {
-                let wait = if state.inspector.keys.is_past_startup() { Duration::ZERO } else { MAX_STARTUP_TIME };
-                state.recount_at.get_or_insert(Instant::now() + wait);
+                state.watchdog.schedule_recount(&state.inspector.keys);
             }
             self.setup.links.rejections.exceed(&self.setup.peer.name(), excess);
         }
@@ -410,54 +363,16 @@ impl<'a> Connection<'a> {
         let secret = peer.tls_info.as_ref().map_or(&state.handshake.cookie[..], |tls_info| &tls_info.secret);
         let datagrams = |port| Datagrams::new(port, secret, (peer.address, peer.was_dialed), self.received.clone());
         state.datagrams = port.clone().and_then(datagrams);
-        state.last_declared = Instant::now();
+        state.watchdog.record_handshake(state.handshake.is_router());
         links.add(state.link.insert(link).clone());
     }
 
     async fn watch(&self) -> End {
         loop {
-            let has_alternative = self.state.lock().has_alternative;
+            let has_alternative = self.state.lock().watchdog.has_alternative;
             tokio::time::sleep(if has_alternative { FAILOVER_TIMEOUT / 5 } else { TICK }).await;
             self.check(&mut self.state.lock(), Instant::now())?;
         }
-    }
-
-    /// Updates what the rest of the bridge knows of the link.
-    fn measure(&self, state: &mut State<'a>, link: &Link, now: Instant) {
-        if let Some((socket, tcp)) = self.setup.peer.socket.as_ref().zip(self.setup.peer.tcp()) {
-            tcp::limit_pauses(socket, tcp.round_trip);
-            link.state.lock().round_trip = tcp.round_trip;
-            *link.silence.lock() = state.meter.silence(now, tcp, tcp::unacknowledged(socket).unwrap_or(0));
-            let has_bbr = SockRef::from(socket).tcp_congestion().is_ok_and(|name| name.starts_with(b"bbr"));
-            if let Some(reading) = state.meter.check(now, tcp, has_bbr, link.congestion().0 > 0) {
-                *link.reading.lock() = Some(reading);
-            }
-        }
-        if let Some(datagrams) = &mut state.datagrams {
-            datagrams.probe();
-            link.state.lock().has_datagrams = datagrams.are_used();
-        }
-    }
-
-    /// Closes the link if it has an alternative and TCP has stalled. Only a link to a bridge fails over: a Zenoh router
-    /// would refuse the new connection until its own lease of the old link has expired.
-    fn check_failover(&self, state: &mut State<'a>, link: &Arc<Link>) -> io::Result<()> {
-        let leads_to_bridge = !link.sites.lock().is_empty();
-        let has_standby = Arc::weak_count(link) > 0;
-        state.has_alternative = leads_to_bridge && (has_standby || self.setup.peer.has_new_route());
-        let Some(tcp) = self.setup.peer.tcp() else { return Ok(()) };
-        if !state.has_alternative {
-            return Ok(());
-        }
-        let silence = link.silence();
-        if silence > FAILOVER_TIMEOUT + 2 * tcp.round_trip {
-            let millis = silence.as_millis();
-            return Err(because(format!("it has not answered for {millis} ms, and there is another way")));
-        }
-        if tcp.since_acknowledgement > FAILOVER_TIMEOUT / 5 {
-            self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
-        }
-        Ok(())
     }
 
     fn check(&self, state: &mut State<'a>, now: Instant) -> io::Result<()> {
@@ -465,40 +380,19 @@ impl<'a> Connection<'a> {
             let is_late = now - self.begun > self.setup.options.timeout;
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
-        self.measure(state, &link, now);
-        self.check_failover(state, &link)?;
+        let peer = &self.setup.peer;
+        state.watchdog.measure(peer, &link, now);
+        if let Some(datagrams) = &mut state.datagrams {
+            datagrams.probe();
+            link.state.lock().has_datagrams = datagrams.are_used();
+        }
+        let needs_keep_alive = state.watchdog.check_failover(peer, &link)?;
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
-        if now - state.last_queued > self.setup.options.timeout / 3 {
+        if needs_keep_alive || now - state.last_queued > self.setup.options.timeout / 3 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
-        let has_paused = now - state.last_declared > ROUTE_TIMEOUT;
-        let startup_time = if has_paused { MIN_STARTUP_TIME } else { MAX_STARTUP_TIME };
-        if now - self.begun > startup_time {
-            state.inspector.keys.end_startup();
-        }
-        let declares_nothing = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
-        if declares_nothing {
-            state.has_declared = Some(false);
-        }
-        let unrouted = &self.setup.links.unrouted;
-        let longest_unrouted = ROUTE_TIMEOUT * (1 << unrouted.load(Ordering::Relaxed).min(MAX_DOUBLINGS));
-        if self.setup.peer.tls_info.as_ref().is_some_and(|tls_info| tls_info.expiry < SystemTime::now()) {
-            Err(because("a certificate has expired"))
-        } else if !link.is_routed.load(Ordering::Relaxed) && now - state.last_declared > longest_unrouted {
-            unrouted.fetch_add(1, Ordering::Relaxed);
-            Err(because("Zenoh has found no route through it, so the bridge connects again"))
-        } else if declares_nothing && self.setup.links.record_undeclared(link.session) {
-            Err(because("it has declared nothing, so the bridge connects once more"))
-        } else if state.recount_at.is_some_and(|at| at <= now) {
-            Err(because("its entities have to be counted again, so the bridge connects again"))
-        } else if state.inspector.keys.has_room_again() {
-            Err(because("there is room for the entities that were refused, so the bridge connects again"))
-        } else if state.inspector.keys.has_too_many_keys() {
-            Err(because("many endpoints have come and gone, so the bridge connects again to free their memory"))
-        } else {
-            Ok(())
-        }
+        state.watchdog.check(peer, &link, &mut state.inspector.keys, now)
     }
 }
 

@@ -4,8 +4,8 @@
 //! and queues it for each link. So Zenoh never waits for one peer. Whatever a peer sends is checked before Zenoh sees it.
 //!
 //! Start at `sockets`, which makes the connections, and `connection`, which runs one link. A batch from Zenoh passes
-//! the `inspector`, waits in the `queue`, and goes out when the `pacer` allows it. The rest of the bridge sees only
-//! `links`.
+//! the `inspector`, waits in the `queue`, and goes out when the `pacer` allows it. The `watchdog` decides when a link
+//! is connected again. The rest of the bridge sees only `links`.
 
 mod batch;
 mod connection;
@@ -23,3 +23,4 @@ mod queue;
 pub(crate) mod sockets;
 mod tcp;
 mod tls;
+mod watchdog;

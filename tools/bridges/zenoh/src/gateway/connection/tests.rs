@@ -1,6 +1,7 @@
 //! When a link closes itself. These links have no socket, and the tests choose the time.
 
 use super::*;
+use crate::gateway::watchdog::{MAX_STARTUP_TIME, ROUTE_TIMEOUT};
 use zenoh_codec::{WCodec, Zenoh080};
 use zenoh_protocol::core::{Reliability, WhatAmI, ZenohIdProto};
 use zenoh_protocol::network::declare::ext;
