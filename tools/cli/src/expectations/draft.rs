@@ -6,8 +6,7 @@
 use super::check::MAX_PERIOD;
 use super::faults::faults;
 use super::file::Expectations;
-use super::meter::{Meter, Reading, TopicReading, WINDOW};
-use super::stream::Gaps;
+use super::meter::{Gaps, Meter, Reading, TopicReading, WINDOW};
 use crate::diagnosis::cause::node_state::is_inactive;
 use crate::diagnosis::names::{is_builtin, is_generated};
 use crate::diagnosis::observe::{Domain, Endpoint, Host};

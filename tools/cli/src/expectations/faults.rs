@@ -1,9 +1,8 @@
 //! Runs the checks of `doctor` and `why`, and keeps the faults that concern the expected nodes and topics.
 
 use super::check::{Part, Violations};
-use super::file::{Expectations, Limits};
+use super::file::{transform_name, Expectations, Limits};
 use super::meter::Reading;
-use super::stream::transform_name;
 use crate::diagnosis::cause::survey::topic_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::{node_state, tf};

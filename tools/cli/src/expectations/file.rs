@@ -12,7 +12,6 @@
 //! "map -> odom" = 0.5  # the longest gap
 //! ```
 
-use super::stream::parse_transform_name;
 use crate::problem::Problem;
 use crate::seconds::seconds;
 use serde::de::value::StrDeserializer;
@@ -116,6 +115,22 @@ fn transform_gaps<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String,
         }
     }
     Ok(gaps)
+}
+
+const ARROW: &str = "->";
+
+pub fn transform_name(parent: &str, child: &str) -> String {
+    format!("{parent} {ARROW} {child}")
+}
+
+/// The name of a transform, however it is typed: `map -> odom`. tf2 ignores a slash before a frame.
+pub fn parse_transform_name(text: &str) -> Result<String, String> {
+    let arrows = text.replace('→', ARROW);
+    let frames = arrows.split(ARROW).map(str::trim).map(|frame| frame.strip_prefix('/').unwrap_or(frame));
+    match Vec::from_iter(frames)[..] {
+        [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(transform_name(parent, child)),
+        _ => Err(format!("{text:?} is not the name of a transform; give its parent and its child: \"map -> odom\"")),
+    }
 }
 
 #[cfg(test)]

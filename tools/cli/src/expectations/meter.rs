@@ -1,9 +1,12 @@
 //! Polls the rate, gaps and message age of the expected topics several times a second, without joining the domain. The
 //! result of one poll is a [`Reading`], which costs much less than the full measurement that `why` makes.
 
-use super::stream::{Flow, Gaps, Sender, Stream, Transforms, MIN_SPAN};
+use super::file::{parse_transform_name, transform_name};
+use super::stream::{Flow, Sender, Stream, MIN_SPAN};
 use crate::diagnosis::cause::mismatch::is_match;
-use crate::diagnosis::observe::{full_name, owner, stamp_age, Host, Monitor, Snapshot, CLOCK, TF_LISTENER};
+use crate::diagnosis::observe::{
+    full_name, owner, stamp_age, Host, Monitor, SeenTransforms, Snapshot, CLOCK, TF_LISTENER,
+};
 use crate::diagnosis::role::Role;
 use crate::place;
 use crate::problem::Problem;
@@ -41,6 +44,9 @@ pub struct TopicReading {
     pub may_be_intra_process: bool,
 }
 
+/// For each transform, the longer of its recent gaps and its present silence, in ns.
+pub type Gaps = BTreeMap<String, u64>;
+
 pub struct Meter {
     monitor: Monitor,
     /// When the meter was created, in ns of CLOCK_MONOTONIC.
@@ -72,6 +78,36 @@ impl Queue {
         let is_recent = stats.newest_taken.saturating_add(stats.last_age) >= since;
         let taken = (is_recent && stats.newest_taken > stats.since).then_some(stats.last_age);
         taken.max(self.oldest_unread.map(|time| now.saturating_sub(time)))
+    }
+}
+
+/// The transforms that a topic has had. Times are in ns of CLOCK_MONOTONIC.
+#[derive(Default)]
+struct Transforms {
+    /// When each transform last had a new stamp, even if its publisher has since gone.
+    updated_at: BTreeMap<String, u64>,
+}
+
+impl Transforms {
+    /// Of several publishers of one transform, the one with the shortest gap counts. A gap that has ended before
+    /// `start` does not count.
+    fn read<'a>(&mut self, publishers: impl Iterator<Item = &'a SeenTransforms>, start: u64, now: u64) -> Gaps {
+        let mut gaps = Gaps::new();
+        for publisher in publishers {
+            for ((child, parent), seen) in &publisher.frames {
+                let Ok(name) = parse_transform_name(&transform_name(parent, child)) else { continue };
+                let ended_gap = if seen.gap_end >= start { seen.gap } else { 0 };
+                let gap = publisher.read_at.saturating_sub(seen.updated_at).max(ended_gap);
+                let shortest = gaps.entry(name.clone()).or_insert(gap);
+                *shortest = gap.min(*shortest);
+                let newest = self.updated_at.entry(name).or_default();
+                *newest = seen.updated_at.max(*newest);
+            }
+        }
+        for (name, updated_at) in &self.updated_at {
+            gaps.entry(name.clone()).or_insert(now.saturating_sub(*updated_at));
+        }
+        gaps
     }
 }
 

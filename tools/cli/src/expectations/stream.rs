@@ -1,13 +1,12 @@
-//! The rate and the gaps of one topic, from the send times that its publishers still keep, and the gaps of the single
-//! transforms of a topic such as `/tf`. All times are in ns of CLOCK_MONOTONIC.
+//! The rate and the gaps of one topic, from the send times that its publishers still keep. All times are in ns of
+//! CLOCK_MONOTONIC.
 //!
 //! A reading is one poll. A publisher's ring may overwrite send times between two readings, and the figures then err in
 //! favour of the robot.
 
-use crate::diagnosis::observe::SeenTransforms;
 use shoal_client::peek::SendTimes;
 use shoal_registry::SlotId;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 
 /// A rate is not judged until it covers this time.
 pub const MIN_SPAN: u64 = 2_000_000_000;
@@ -114,55 +113,6 @@ impl Stream {
         let per_second = |count: u64| count as f64 * 1e9 / until.saturating_sub(begin).max(1) as f64;
         let is_known = now.saturating_sub(begin) >= MIN_SPAN;
         (per_second(count), if is_known { per_second(count.max(1)) } else { f64::INFINITY })
-    }
-}
-
-const ARROW: &str = "->";
-
-/// For each transform, the longer of its recent gaps and its present silence, in ns.
-pub type Gaps = BTreeMap<String, u64>;
-
-pub fn transform_name(parent: &str, child: &str) -> String {
-    format!("{parent} {ARROW} {child}")
-}
-
-/// The name of a transform, however it is typed: `map -> odom`. tf2 ignores a slash before a frame.
-pub fn parse_transform_name(text: &str) -> Result<String, String> {
-    let arrows = text.replace('→', ARROW);
-    let frames = arrows.split(ARROW).map(str::trim).map(|frame| frame.strip_prefix('/').unwrap_or(frame));
-    match Vec::from_iter(frames)[..] {
-        [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(transform_name(parent, child)),
-        _ => Err(format!("{text:?} is not the name of a transform; give its parent and its child: \"map -> odom\"")),
-    }
-}
-
-/// The transforms that a topic has had. Times are in ns of CLOCK_MONOTONIC.
-#[derive(Default)]
-pub struct Transforms {
-    /// When each transform last had a new stamp, even if its publisher has since gone.
-    updated_at: BTreeMap<String, u64>,
-}
-
-impl Transforms {
-    /// Of several publishers of one transform, the one with the shortest gap counts. A gap that has ended before
-    /// `start` does not count.
-    pub fn read<'a>(&mut self, publishers: impl Iterator<Item = &'a SeenTransforms>, start: u64, now: u64) -> Gaps {
-        let mut gaps = Gaps::new();
-        for publisher in publishers {
-            for ((child, parent), seen) in &publisher.frames {
-                let Ok(name) = parse_transform_name(&transform_name(parent, child)) else { continue };
-                let ended_gap = if seen.gap_end >= start { seen.gap } else { 0 };
-                let gap = publisher.read_at.saturating_sub(seen.updated_at).max(ended_gap);
-                let shortest = gaps.entry(name.clone()).or_insert(gap);
-                *shortest = gap.min(*shortest);
-                let newest = self.updated_at.entry(name).or_default();
-                *newest = seen.updated_at.max(*newest);
-            }
-        }
-        for (name, updated_at) in &self.updated_at {
-            gaps.entry(name.clone()).or_insert(now.saturating_sub(*updated_at));
-        }
-        gaps
     }
 }
 
