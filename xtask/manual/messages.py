@@ -76,6 +76,7 @@ NO_ENTRY = (
     # The Zenoh bridge.
     "it was answered before", "the service has left", "without BBR", "this computer does not have that",
     " with the certificate of", "; if it uses TLS", "messages wait for this link",
+    "it was lost, or its response was", "the other side refuses it", "its service cannot be reached",
     # The recorder.
     "raise --black-box-size", "enlarge the tmpfs", "this kernel does not report", "the kernel cannot be asked",
     "the previous recorder did not", "the recorder was stopped", " ended, and a node failed", "has no effect in part",

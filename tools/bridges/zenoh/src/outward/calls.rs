@@ -16,7 +16,7 @@ use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::local::recorded::RecordedCalls;
-use shoal_bridge_core::local::services::{Attempt, Call, CallId};
+use shoal_bridge_core::local::services::{Attempt, Call, CallId, ProxyServices};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::{least, Time};
 use shoal_rmw::{Context, Gid, Node, Service};
@@ -33,6 +33,8 @@ const MAX_FAILURES: u32 = 30;
 const MAX_FAILURES_OF_LONG: u32 = 3;
 const LONG_REQUEST: usize = 64 << 10;
 
+type Services = ProxyServices<RemoteService>;
+
 #[derive(Clone, Copy, PartialEq)]
 struct RemoteService {
     gid: Gid,
@@ -46,15 +48,42 @@ impl RemoteService {
     }
 }
 
-/// The services on the network, and the open calls.
-pub(crate) struct OutgoingCalls {
-    /// Grouped by Zenoh key.
-    open: RecordedCalls<RemoteService>,
+/// Which remote services are reachable, and since when.
+#[derive(Default)]
+struct Presence {
     /// The services that the network no longer announces. They may return when their link is up again.
     absent: HashSet<Gid>,
     /// The arrival times of services that joined a key that was already served, as after a reboot. Requests that were
     /// taken before that time must not reach them.
     late_services: HashMap<Gid, Time>,
+}
+
+impl Presence {
+    /// What happens to a call that must not be sent to these services now. `None`: it may be sent.
+    fn hold_back(&self, services: &Services, call: &Call, is_deduplicated: bool) -> Option<Attempt> {
+        let present = || services.members(&call.group).filter(|service| !self.absent.contains(&service.gid));
+        let is_newer = |it: &RemoteService| self.late_services.get(&it.gid).is_some_and(|at| *at > call.taken);
+        let is_known_duplicate = is_deduplicated && call.first_sent.is_some();
+        for newer in present().filter(|service| is_newer(service) && !call.may_repeat()) {
+            // A query reaches all services of the key. A newer one is safe from it only if its bridge has already
+            // received the request for an older service, and so does not execute it again.
+            let is_older_there = |it: &RemoteService| is_known_duplicate && it.site == newer.site && !is_newer(it);
+            if !services.members(&call.group).any(is_older_there) {
+                return Some(give_up(call, "it would reach a service that is newer than the request"));
+            }
+            if !present().any(is_older_there) {
+                return Some(Attempt::Later);
+            }
+        }
+        present().next().is_none().then_some(Attempt::Later)
+    }
+}
+
+/// The services on the network, and the open calls.
+pub(crate) struct OutgoingCalls {
+    /// Grouped by Zenoh key.
+    open: RecordedCalls<RemoteService>,
+    presence: Presence,
     keys_with_requests: HashSet<String>,
     attempts: Attempts,
     /// The key and the service proxy of each open query. This keeps the proxy alive, because the withdrawal of a remote
@@ -75,12 +104,45 @@ fn give_up(call: &Call, reason: &str) -> Attempt {
     Attempt::GivenUp
 }
 
+/// The GID of a call's client on the network. If the client has left, its request is still sent once, unless it only
+/// fetches a result.
+fn network_gid(call: &Call, exports: &Exports) -> Option<Gid> {
+    if !exports.knows(&call.info.client) && (call.first_sent.is_some() || is_get_result(call)) {
+        return None;
+    }
+    exports.client(&call.info.client)
+}
+
+fn reason_to_give_up(now: Time, call: &Call, is_deduplicated: bool, failures: u32) -> Option<&'static str> {
+    let max_failures = if call.request.len() > LONG_REQUEST { MAX_FAILURES_OF_LONG } else { MAX_FAILURES };
+    if is_get_result(call) {
+        None
+    } else if call.first_sent.is_some() && !is_deduplicated && !call.may_repeat() {
+        Some("it was lost, or its response was, and rmw_zenoh_cpp would execute it twice")
+    } else if failures >= max_failures {
+        Some("the other side refuses it, or its bridge is too old to take it again")
+    } else if now - call.taken > LONGEST_CALL {
+        Some("its service cannot be reached")
+    } else {
+        None
+    }
+}
+
+fn header(now: Time, services: &Services, call: &Call, gid: Gid, is_deduplicated: bool) -> CallHeader {
+    let sequence = call.info.sequence;
+    let oldest_open = || services.oldest_of(call.info.client).map_or(sequence, |oldest| oldest.min(sequence));
+    CallHeader {
+        attachment: Attachment { sequence, source_timestamp: call.info.source_timestamp, gid },
+        oldest_open: is_deduplicated.then(oldest_open),
+        repeated_after: call.first_sent.filter(|_| is_deduplicated).map(|sent| now - sent),
+    }
+}
+
 impl OutgoingCalls {
     pub(crate) fn new(context: Arc<Context>, patience: Duration) -> Self {
         Self {
             open: RecordedCalls::new(context, "calls".into(), query::name_of, patience),
-            absent: HashSet::new(),
-            late_services: HashMap::new(),
+            presence: Presence::default(),
             keys_with_requests: HashSet::new(),
             attempts: Attempts::default(),
             awaiting_response: HashMap::new(),
@@ -114,15 +176,15 @@ impl OutgoingCalls {
         let has_others = self.open.services.forwarder(&entity.topic).is_some();
         self.open.add(now, &entity.topic, id, node, endpoint, on_request)?;
         if has_others {
-            self.late_services.insert(entity.gid, now);
+            self.presence.late_services.insert(entity.gid, now);
         }
         self.send_soon(now);
         Ok(())
     }
 
     pub(crate) fn remove(&mut self, now: Time, entity: &Entity, cause: RemovalCause) {
-        self.absent.remove(&entity.gid);
-        self.late_services.remove(&entity.gid);
+        self.presence.absent.remove(&entity.gid);
+        self.presence.late_services.remove(&entity.gid);
         for call in self.open.remove(now, &entity.topic, &RemoteService::of(entity)) {
             if cause == RemovalCause::Replaced && call.first_sent.is_none() {
                 self.open.reopen(now, call);
@@ -142,12 +204,13 @@ impl OutgoingCalls {
 
     /// Records that the Zenoh liveliness token of a service is absent. Requests wait while it is.
     pub(crate) fn on_service_absent(&mut self, service: &Entity) {
-        self.absent.insert(service.gid);
+        self.presence.absent.insert(service.gid);
     }
 
     /// Records that the token of an entity is back. For a service, repeats the open queries, which were lost.
     pub(crate) fn on_token_returned(&mut self, now: Time, entity: &Entity) {
-        if self.absent.remove(&entity.gid) {
+        let was_absent = self.presence.absent.remove(&entity.gid);
+        if was_absent {
             for call in self.open.services.open_calls().filter(|call| *call.group == *entity.topic) {
                 self.attempts.repeat(now, call.id());
             }
@@ -181,7 +244,8 @@ impl OutgoingCalls {
     /// Takes the new requests. Returns whether any call is due for [`send`](Self::send).
     pub(crate) fn take(&mut self, now: Time) -> bool {
         for key in std::mem::take(&mut self.keys_with_requests) {
-            if self.open.take_requests(now, &key) {
+            let has_new_calls = self.open.take_requests(now, &key);
+            if has_new_calls {
                 self.open.record_urgent_change();
                 self.send_at = Some(now);
             }
@@ -209,45 +273,20 @@ impl OutgoingCalls {
     pub(crate) fn send(&mut self, now: Time, has_room: bool, callers: &mut Callers, exports: &Exports, inbox: &Inbox) {
         self.open.services.send(now, |services, call| {
             let client = call.info.client;
-            let is_repeated = call.first_sent.is_some();
-            // If the client has left, its request is still sent once, unless it only fetches a result.
-            let is_wanted = exports.knows(&client) || (!is_repeated && !is_get_result(call));
-            let network_gid = if is_wanted { exports.client(&client) } else { None };
-            let Some(gid) = network_gid else {
+            let Some(gid) = network_gid(call, exports) else {
                 if exports.knows(&client) || is_get_result(call) {
                     return Attempt::GivenUp;
                 }
                 return give_up(call, "its client has left, and it may not have been executed");
             };
-            let is_deduplicated =
-                !is_get_result(call) && services.members(&call.group).all(|service| service.site.is_some());
-            let limit = if call.request.len() > LONG_REQUEST { MAX_FAILURES_OF_LONG } else { MAX_FAILURES };
-            if !is_get_result(call) {
-                if is_repeated && !is_deduplicated && !call.may_repeat() {
-                    return give_up(call, "it was lost, or its response was, and rmw_zenoh_cpp would execute it twice");
-                } else if self.attempts.failures(call.id()) >= limit {
-                    return give_up(call, "the other side refuses it, or its bridge is too old to take it again");
-                } else if now - call.taken > LONGEST_CALL {
-                    return give_up(call, "its service cannot be reached");
-                }
+            let is_deduplicated = !is_get_result(call) && services.members(&call.group).all(|it| it.site.is_some());
+            if let Some(reason) = reason_to_give_up(now, call, is_deduplicated, self.attempts.failures(call.id())) {
+                return give_up(call, reason);
             }
-            let present = || services.members(&call.group).filter(|service| !self.absent.contains(&service.gid));
-            let is_present = present().next().is_some();
-            let is_newer =
-                |service: &RemoteService| self.late_services.get(&service.gid).is_some_and(|at| *at > call.taken);
-            for newer in present().filter(|service| is_newer(service) && !call.may_repeat()) {
-                // A query reaches all services of the key. A newer one is safe from it only if its bridge has already
-                // received the request for an older service, and so does not execute it again.
-                let is_older_there =
-                    |it: &&RemoteService| is_repeated && is_deduplicated && it.site == newer.site && !is_newer(it);
-                if !services.members(&call.group).any(|service| is_older_there(&service)) {
-                    return give_up(call, "it would reach a service that is newer than the request");
-                }
-                if !present().any(|service| is_older_there(&service)) {
-                    return Attempt::Later;
-                }
+            if let Some(attempt) = self.presence.hold_back(services, call, is_deduplicated) {
+                return attempt;
             }
-            if !is_present || !has_room {
+            if !has_room {
                 return Attempt::Later;
             }
             let Some(service) = services.forwarder(&call.group) else { return Attempt::Later };
@@ -256,20 +295,14 @@ impl OutgoingCalls {
                 // respond.
                 service.take_over(client);
             }
-            let sequence = call.info.sequence;
-            let header = CallHeader {
-                attachment: Attachment { sequence, source_timestamp: call.info.source_timestamp, gid },
-                oldest_open: is_deduplicated
-                    .then(|| services.oldest_of(client).map_or(sequence, |it| it.min(sequence))),
-                repeated_after: call.first_sent.filter(|_| is_deduplicated).map(|sent| now - sent),
-            };
-            if query::send(callers, inbox, service, call, header, self.attempts.next_number()) {
-                self.attempts.record_sent(now, call.id(), is_deduplicated || call.may_repeat());
-                self.awaiting_response.insert(call.id(), (call.group.clone(), service.clone()));
-                Attempt::Sent
-            } else {
-                Attempt::Later
+            let header = header(now, services, call, gid, is_deduplicated);
+            let was_sent = query::send(callers, inbox, service, call, header, self.attempts.next_number());
+            if !was_sent {
+                return Attempt::Later;
             }
+            self.attempts.record_sent(now, call.id(), is_deduplicated || call.may_repeat());
+            self.awaiting_response.insert(call.id(), (call.group.clone(), service.clone()));
+            Attempt::Sent
         });
         self.send_at = self.open.services.has_unsent().then(|| now + RETRY_INTERVAL);
     }
