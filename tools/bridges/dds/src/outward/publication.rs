@@ -262,6 +262,16 @@ impl Publication {
         if !self.is_behind() {
             self.overload.record_empty();
         }
+        self.report(now, &mirror, state);
+        let has_asserted = self.heartbeat.as_mut().is_some_and(|heartbeat| heartbeat.has_asserted(now, &ring));
+        if has_asserted {
+            mirror.writer.lock().assert_liveliness()?;
+        }
+        Ok(least([self.is_behind().then(|| pause.unwrap_or(now)), self.heartbeat.as_ref().map(Heartbeat::due)]))
+    }
+
+    /// Reports the warnings, the progress and the losses of one call of [`send`](Self::send).
+    fn report(&mut self, now: Time, mirror: &Mirror, state: &TopicState) {
         if self.backlog.has_leaked(now, &**mirror.writer.lock()) {
             self.warnings.report(now, &state.topic, Warning::BacklogForNewReader);
         }
@@ -272,13 +282,8 @@ impl Publication {
         let dropped = self.count_dropped(&state.counter);
         let policy = state.budget.policy;
         if !policy.is_limited() && policy.max_age.is_none() {
-            let reason = self.overload.reason();
-            self.losses.report(now, &state.topic, dropped, reason);
+            self.losses.report(now, &state.topic, dropped, self.overload.reason());
         }
-        if self.heartbeat.as_mut().is_some_and(|heartbeat| heartbeat.has_asserted(now, &ring)) {
-            mirror.writer.lock().assert_liveliness()?;
-        }
-        Ok(least([self.is_behind().then(|| pause.unwrap_or(now)), self.heartbeat.as_ref().map(Heartbeat::due)]))
     }
 
     /// Records the next message that the DDS readers expect, or zero if there are no readers.
@@ -365,17 +370,9 @@ impl Publication {
     ) -> Result<Option<Time>> {
         let mut writer = mirror.writer.lock();
         let readers: Vec<Guid> = self.dds_readers().copied().collect();
-        // Without readers, a latched message only goes into the writer's history.
-        let uses_network = !readers.is_empty() || history(&self.publisher.qos) == 0;
-        match state.budget.spent_until(now) {
-            Some(free) if uses_network => return Ok(Some(free)),
-            _ => {}
-        }
-        // A reader in Fast DDS's shared memory bypasses the send queues, so it does not wait for them.
-        let can_wait = |writer: &dyn Writer| readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
-        if let Some(congestion) = writer.congestion(now).filter(|_| can_wait(&**writer)) {
-            self.overload.record_wait(now, congestion);
-            return Ok(Some(now + CONGESTION_POLL));
+        let pause = self.wait_for_network(now, &mut **writer, &readers, &state.budget);
+        if pause.is_some() {
+            return Ok(pause);
         }
         state.buffer.0.clear();
         let limits = self.limits(now, mirror, &state.budget);
@@ -387,34 +384,17 @@ impl Publication {
             // An earlier relay has read this message, and DDS has sent it to all readers.
             return Ok(None);
         }
-        let (topic, length) = (&state.topic, state.buffer.0.len());
-        let volatile_readers = if message.is_history { self.volatile_readers(relays) } else { Vec::new() };
-        if !self.has_written && volatile_readers.iter().any(|reader| writer.route(reader) != Route::Visible) {
-            losses::warn(now, topic, "volatile DDS readers may get a forwarded history: see `shoal bridge --status`");
-        }
-        if !volatile_readers.is_empty() {
-            writer.withhold_next(volatile_readers);
-        }
-        if !message.is_history && message.sequence > self.cursor.bound {
+        if message.is_history {
+            self.withhold_history(now, &mut **writer, relays, &state.topic);
+        } else if message.sequence > self.cursor.bound {
             self.backlog.restrict(now, &mut **writer, &message, &self.publisher.join_points, relays);
         }
         match writer.write(&state.buffer, timestamp_on_dds(&message, &mirror.endpoint.qos), &readers) {
             Ok(()) => {
-                self.overload.record_write(length);
+                self.overload.record_write(state.buffer.0.len());
                 self.has_written = true;
                 mirror.last_written.store(message.sequence, Ordering::Relaxed);
-                let skipped = writer.skipped();
-                if uses_network {
-                    state.budget.spend(now, length);
-                    let dropped = skipped.values().copied().max().unwrap_or(0);
-                    state.counter.add(Traffic { dropped, ..Traffic::message(length) });
-                }
-                for (host, count) in skipped {
-                    let reason = format!("the bridge has not sent them to {host}, because earlier ones still waited");
-                    let there = readers.iter().filter(|reader| writer.host(reader) == Some(host));
-                    let there = there.map(|reader| reader.0).collect();
-                    self.host_losses.entry(host).or_default().report_for(there, now, topic, count, reason);
-                }
+                self.count_written(now, &**writer, &readers, state);
                 self.review_deliveries(now, &mut **writer, relays, state);
             }
             Err(_) if is_lossless(&mirror.endpoint.qos) && !ring.progress.has_left => {
@@ -427,9 +407,62 @@ impl Publication {
                 self.cursor.put_back();
                 self.cursor.drop_to(last);
                 let dropped = self.count_dropped(&state.counter);
-                self.losses.report(now, topic, dropped, format_args!("DDS has refused them: {reason}"));
+                self.losses.report(now, &state.topic, dropped, format_args!("DDS has refused them: {reason}"));
             }
         }
         Ok(None)
+    }
+
+    /// Without readers, a latched message only goes into the writer's history.
+    fn uses_network(&self, readers: &[Guid]) -> bool {
+        !readers.is_empty() || history(&self.publisher.qos) == 0
+    }
+
+    /// Returns until when the writer pauses for a rate limit or a congested link.
+    fn wait_for_network(
+        &mut self,
+        now: Time,
+        writer: &mut dyn Writer,
+        readers: &[Guid],
+        budget: &Budget,
+    ) -> Option<Time> {
+        let free_at = budget.spent_until(now);
+        if free_at.is_some() && self.uses_network(readers) {
+            return free_at;
+        }
+        let congestion = writer.congestion(now)?;
+        // A reader in Fast DDS's shared memory bypasses the send queues, so it does not wait for them.
+        if readers.iter().any(|reader| writer.route(reader) == Route::SharedMemory) {
+            return None;
+        }
+        self.overload.record_wait(now, congestion);
+        Some(now + CONGESTION_POLL)
+    }
+
+    /// Keeps the next message, which belongs to the history, from the volatile readers.
+    fn withhold_history(&self, now: Time, writer: &mut dyn Writer, relays: &Relays<RelayId>, topic: &str) {
+        let readers = self.volatile_readers(relays);
+        if !self.has_written && readers.iter().any(|reader| writer.route(reader) != Route::Visible) {
+            losses::warn(now, topic, "volatile DDS readers may get a forwarded history: see `shoal bridge --status`");
+        }
+        if !readers.is_empty() {
+            writer.withhold_next(readers);
+        }
+    }
+
+    /// Counts the message in the buffer as traffic, and reports the messages that the writer has skipped for a host.
+    fn count_written(&mut self, now: Time, writer: &dyn Writer, readers: &[Guid], state: &mut TopicState) {
+        let skipped = writer.skipped();
+        if self.uses_network(readers) {
+            let length = state.buffer.0.len();
+            state.budget.spend(now, length);
+            let dropped = skipped.values().copied().max().unwrap_or(0);
+            state.counter.add(Traffic { dropped, ..Traffic::message(length) });
+        }
+        for (host, count) in skipped {
+            let reason = format!("the bridge has not sent them to {host}, because earlier ones still waited");
+            let there = readers.iter().filter(|it| writer.host(it) == Some(host)).map(|it| it.0).collect();
+            self.host_losses.entry(host).or_default().report_for(there, now, &state.topic, count, reason);
+        }
     }
 }
