@@ -53,6 +53,22 @@ impl Span {
     pub fn length_after(&self, from: u64) -> u64 {
         self.end.saturating_sub(self.begin.max(from))
     }
+
+    pub fn has_sent(&self, slot: u16) -> bool {
+        self.sends.iter().any(|send| send.subject == slot)
+    }
+}
+
+/// What the events after a round show of its end.
+struct RoundEnd {
+    time: u64,
+    is_open: bool,
+    /// The thread may have slept before `time`.
+    may_sleep: bool,
+    /// The thread has gone on to the next round at an unknown time.
+    lacks_time: bool,
+    /// The work of a waitable may have followed the callback.
+    is_hidden: bool,
 }
 
 /// The spans in consecutive events. `now` is the time of the measurement, or `None` if later events are missing.
@@ -66,43 +82,51 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
     let mostly_polls = count(&[Step::Poll]) > 3 * count(&[Step::Wait, Step::Find]);
     for round in events.chunk_by(|_, next| !opens_round(next)) {
         position += round.len();
-        let next = events[position..].iter().find(|event| event.step.has_time()).map(|event| event.time);
-        let Some(end) = next.or(now) else { break };
+        let next_step = events.get(position).map(|next| next.step);
+        let next_time = events[position..].iter().find(|event| event.step.has_time()).map(|event| event.time);
+        let Some(time) = next_time.or(now) else { break };
         // `Both` marks a wait that also found a waitable, whose work follows the last take.
         if round[0].step != Step::Take {
             has_other_work = round.iter().any(|event| event.step == Step::Both);
         }
-        let round = &Vec::from_iter(round.iter().filter(|event| event.step != Step::Both).copied())[..];
-        let Some(first) = round.first() else { continue };
-        let (work, steps) = match first.step {
-            Step::Take => (Work::Callback(first.subject), round),
-            Step::Poll => (Work::Other, round),
-            Step::Wait | Step::Find if round.len() > 1 => (Work::Other, &round[1..]),
-            _ => continue,
+        let end = RoundEnd {
+            time,
+            is_open: next_time.is_none(),
+            may_sleep: mostly_polls && next_step.is_none_or(|step| step == Step::Poll),
+            lacks_time: next_step.is_some() && next_time.is_none(),
+            is_hidden: has_other_work && next_step != Some(Step::Take),
         };
-        let next_step = events.get(position).map(|next| next.step);
-        let may_sleep = mostly_polls && next_step.is_none_or(|step| step == Step::Poll);
-        // rclpy marks the end of its last callback, and a sleep can only come after it. Split off that tail as inexact.
-        let (end, next, may_sleep, tail) = match steps.last() {
-            Some(last) if may_sleep && ends_with_callback(steps) => {
-                (last.time, Some(last.time), false, Some(span(Work::Other, &[*last], end, false, next.is_none())))
-            }
-            _ => (end, next, may_sleep, None),
-        };
-        let is_busy = waiting == Waiting::Alone && !may_sleep && (next.is_some() || next_step.is_none());
-        let hides_end = has_other_work && next_step != Some(Step::Take);
-        match signalled_end(steps, waiting) {
-            None => spans.push(span(work, steps, end, is_busy && !hides_end, next.is_none())),
-            Some(last) => {
-                spans.push(span(work, &steps[..last], steps[last].time, true, false));
-                if waiting == Waiting::Alone {
-                    spans.push(span(Work::Other, &steps[last..], end, is_busy, next.is_none()));
-                }
-            }
-        }
-        spans.extend(tail);
+        add_round(&mut spans, round, end, waiting);
     }
     spans
+}
+
+fn add_round(spans: &mut Vec<Span>, round: &[Event], mut end: RoundEnd, waiting: Waiting) {
+    let round = Vec::from_iter(round.iter().filter(|event| event.step != Step::Both).copied());
+    let Some(first) = round.first() else { return };
+    let (work, steps) = match first.step {
+        Step::Take => (Work::Callback(first.subject), &round[..]),
+        Step::Poll => (Work::Other, &round[..]),
+        Step::Wait | Step::Find if round.len() > 1 => (Work::Other, &round[1..]),
+        _ => return,
+    };
+    // rclpy marks the end of its last callback, and a sleep can only come after it. Split off that tail as inexact.
+    let mut tail = None;
+    if end.may_sleep && ends_with_callback(steps) {
+        let last = steps[steps.len() - 1];
+        tail = Some(span(Work::Other, &[last], end.time, false, end.is_open));
+        end = RoundEnd { time: last.time, is_open: false, may_sleep: false, lacks_time: false, ..end };
+    }
+    let is_busy = waiting == Waiting::Alone && !end.may_sleep && !end.lacks_time;
+    if let Some(last) = signalled_end(steps, waiting) {
+        spans.push(span(work, &steps[..last], steps[last].time, true, false));
+        if waiting == Waiting::Alone {
+            spans.push(span(Work::Other, &steps[last..], end.time, is_busy, end.is_open));
+        }
+    } else {
+        spans.push(span(work, steps, end.time, is_busy && !end.is_hidden, end.is_open));
+    }
+    spans.extend(tail);
 }
 
 /// Whether the steps end with the second of the two guard condition triggers around a callback of rclpy.
