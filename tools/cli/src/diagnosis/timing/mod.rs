@@ -138,6 +138,49 @@ struct Thread {
 }
 
 impl Thread {
+    /// The thread of `logs[index]`. The other logs show whether it belongs to a pool.
+    fn new(logs: &[ThreadLog], index: usize, from: u64, now: u64) -> Thread {
+        let log = &logs[index];
+        let peer = (0..logs.len()).find(|other| *other != index && log.shares_executor_with(&logs[*other]));
+        let waiting = match peer {
+            Some(_) => Waiting::InTurns,
+            None if log.waits().next().is_some() => Waiting::Alone,
+            None => Waiting::Elsewhere,
+        };
+        let mut thread = Thread {
+            id: if let ThreadState::Runs(id) = log.state { Some(id) } else { None },
+            has_ended: log.state == ThreadState::Ended,
+            waiting,
+            executor: peer.map_or(index, |peer| peer.min(index)),
+            spans: Vec::new(),
+            sends: log.runs.iter().flatten().filter(|event| event.step == Step::Send).copied().collect(),
+            complete_since: log.runs.last().and_then(|run| known_times(run).next()).unwrap_or(now),
+            last_wait: log.waits().filter(|wait| wait.step == Step::Wait).last().map_or(0, |wait| wait.time),
+            observed: 0,
+            stall: log.stall,
+            starved_run_time: None,
+        };
+        thread.add_spans(log, from, now);
+        // Blame the CPU only if the thread was runnable for over half of its work, and not mostly asleep or in I/O.
+        let worked: u64 = thread.work().map(|span| span.length_after(from)).sum();
+        thread.starved_run_time = log.starvation.filter(|it| it.runnable > worked / 2).map(|it| it.ran);
+        thread
+    }
+
+    fn add_spans(&mut self, log: &ThreadLog, from: u64, now: u64) {
+        for (number, run) in log.runs.iter().enumerate() {
+            // Only the last run of a live thread extends to the present.
+            let end = (number + 1 == log.runs.len() && !self.has_ended).then_some(now);
+            let first = known_times(run).next().unwrap_or(now);
+            let last = end.or(known_times(run).next_back()).unwrap_or(first);
+            self.observed += last.saturating_sub(first.max(from));
+            self.spans.extend(spans(run, self.waiting, end));
+        }
+        if let Some(span) = self.spans.last_mut().filter(|span| span.is_open) {
+            span.has_exact_time &= log.state != ThreadState::Unknown;
+        }
+    }
+
     /// When the thread has sent with this endpoint, oldest first.
     fn send_times(&self, slot: u16) -> impl DoubleEndedIterator<Item = u64> + '_ {
         self.sends.iter().filter(move |send| send.subject == slot).map(|send| send.time)
@@ -178,52 +221,7 @@ pub struct Timing {
 
 impl Timing {
     pub fn new(logs: &[ThreadLog], from: u64, now: u64) -> Timing {
-        let thread = |(index, log): (usize, &ThreadLog)| {
-            let peer = (0..logs.len()).find(|other| *other != index && log.shares_executor_with(&logs[*other]));
-            let waiting = if peer.is_some() {
-                Waiting::InTurns
-            } else if log.waits().next().is_some() {
-                Waiting::Alone
-            } else {
-                Waiting::Elsewhere
-            };
-            let executor = peer.map_or(index, |peer| peer.min(index));
-            let sends = log.runs.iter().flatten().filter(|event| event.step == Step::Send).copied().collect();
-            let id = if let ThreadState::Runs(id) = log.state { Some(id) } else { None };
-            let last_wait = log.waits().filter(|wait| wait.step == Step::Wait).last().map_or(0, |wait| wait.time);
-            let mut last_run = log.runs.last().into_iter().flatten().map(|event| event.time);
-            let complete_since = last_run.find(|time| *time > 0).unwrap_or(now);
-            let mut thread = Thread {
-                id,
-                has_ended: log.state == ThreadState::Ended,
-                last_wait,
-                waiting,
-                executor,
-                spans: Vec::new(),
-                sends,
-                complete_since,
-                observed: 0,
-                stall: log.stall,
-                starved_run_time: None,
-            };
-            for (number, run) in log.runs.iter().enumerate() {
-                // Only the last run of a live thread extends to the present.
-                let end = (number + 1 == log.runs.len() && log.state != ThreadState::Ended).then_some(now);
-                let mut times = run.iter().map(|event| event.time).filter(|time| *time > 0);
-                let first = times.next().unwrap_or(now);
-                let last = end.or(times.next_back()).unwrap_or(first);
-                thread.observed += last.saturating_sub(first.max(from));
-                thread.spans.extend(spans(run, waiting, end));
-            }
-            if let Some(span) = thread.spans.last_mut().filter(|span| span.is_open) {
-                span.has_exact_time &= log.state != ThreadState::Unknown;
-            }
-            // Blame the CPU only if the thread was runnable for over half of its work, and not mostly asleep or in I/O.
-            let worked: u64 = thread.work().map(|span| span.length_after(from)).sum();
-            thread.starved_run_time = log.starvation.filter(|it| it.runnable > worked / 2).map(|it| it.ran);
-            thread
-        };
-        let mut threads: Vec<Thread> = logs.iter().enumerate().map(thread).collect();
+        let mut threads = Vec::from_iter((0..logs.len()).map(|index| Thread::new(logs, index, from, now)));
         // If every earlier end of a callback was observed, then its open span is really still running, and is exact.
         let mut end_is_observable: BTreeMap<Work, bool> = BTreeMap::new();
         for span in threads.iter().flat_map(|thread| &thread.spans).filter(|span| !span.is_open) {
@@ -270,9 +268,8 @@ impl Timing {
         for thread in self.threads_of(slot) {
             // Unattributed work of another thread explains the delay only if its duration is exact.
             let is_relevant = |span: &&Span| span.has_exact_time || span.work != Work::Other || thread.serves(slot);
-            for span in
-                thread.work().filter(|span| span.end > from && !concurrent.contains(&span.work)).filter(is_relevant)
-            {
+            let work = thread.work().filter(|span| span.end > from && !concurrent.contains(&span.work));
+            for span in work.filter(is_relevant) {
                 by_work.entry((span.work, span.has_exact_time)).or_default().push(span);
             }
         }
@@ -314,10 +311,7 @@ impl Timing {
         if thread.waiting != Waiting::Alone || thread.last_wait > self.from {
             return None;
         }
-        let is_round = |span: &&Span| {
-            let has_sent = span.sends.iter().any(|send| send.subject == slot);
-            has_sent && span.work == Work::Other && !span.is_open && span.end > self.from
-        };
+        let is_round = |it: &&Span| it.has_sent(slot) && it.work == Work::Other && !it.is_open && it.end > self.from;
         let rounds: Vec<&Span> = thread.work().filter(is_round).collect();
         let lengths: Vec<u64> = rounds.iter().map(|span| span.length()).collect();
         if lengths.iter().sum::<u64>() < thread.observed / 2 {
@@ -346,29 +340,25 @@ impl Timing {
 
     /// Whether a thread is still in work that has sent with this endpoint.
     pub fn is_in_sending_work(&self, slot: u16) -> bool {
-        self.spans().any(|span| span.is_open && span.sends.iter().any(|send| send.subject == slot))
+        self.spans().any(|span| span.is_open && span.has_sent(slot))
     }
 
     /// Whether all executor threads of a reader are still in work that has sent with the endpoint `sender`.
     pub fn sender_holds_up(&self, sender: u16, reader: u16) -> bool {
-        let is_sending = |span: &Span| span.is_open && span.sends.iter().any(|send| send.subject == sender);
-        let mut threads = self.threads_of(reader).filter(|thread| thread.waiting != Waiting::Elsewhere).peekable();
-        threads.peek().is_some() && threads.all(|thread| thread.spans.last().is_some_and(is_sending))
+        let is_sending = |span: &Span| span.is_open && span.has_sent(sender);
+        let threads = Vec::from_iter(self.threads_of(reader).filter(|thread| thread.waiting != Waiting::Elsewhere));
+        !threads.is_empty() && threads.iter().all(|thread| thread.spans.last().is_some_and(is_sending))
     }
 
     /// The still-running work that blocks a publisher's thread. `None` if that work itself publishes repeatedly.
     pub fn holding_up(&self, slot: u16) -> Option<DominantWork> {
         let thread = self.thread_of_sender(slot)?;
         let span = thread.spans.last().filter(|span| span.is_open && span.has_exact_time)?;
+        if span.sends.iter().filter(|send| send.subject == slot).count() > 1 {
+            return None;
+        }
         let length = span.length();
-        let sends = span.sends.iter().filter(|send| send.subject == slot).count();
-        (sends <= 1).then_some(DominantWork {
-            work: span.work,
-            total: length,
-            longest: length,
-            is_running: true,
-            has_exact_time: true,
-        })
+        Some(DominantWork { work: span.work, total: length, longest: length, is_running: true, has_exact_time: true })
     }
 
     /// Whether a thread that still runs has waited for messages, or polled for them.
@@ -404,6 +394,10 @@ impl Timing {
         let (is_in_callback, delays) = delays.into_iter().max_by_key(|(_, delays)| delays.len())?;
         Some(Response { delay: median(delays)?, is_in_callback })
     }
+}
+
+fn known_times(events: &[Event]) -> impl DoubleEndedIterator<Item = u64> + '_ {
+    events.iter().map(|event| event.time).filter(|time| *time > 0)
 }
 
 fn median(mut values: Vec<u64>) -> Option<u64> {
