@@ -74,14 +74,8 @@ impl<'a> Pairing<'a> {
         let waited = self.waited(&received);
         // Ignore the age of a latched message that was sent before the reader existed: it is not the reader's delay.
         let age = if received.stats.newest_taken >= received.stats.since { received.age } else { None };
-        let from = match waited {
-            Some(waited) if received.taken == 0 => reader.domain.now() - waited,
-            _ => received.stats.newest_taken,
-        };
         let skips = received.stats.skips;
-        let dominant_work = age.max(waited).and_then(|delay| dominant_work(reader, from, delay.max(LATE)));
-        // If the reader is not stalled right now, use the work that caused its last skip.
-        let dominant_work = dominant_work.or_else(|| stall(reader, skips.last));
+        let is_subscription = reader.detail.kind == Kind::Subscription;
         let (lost, missed) = (received.stats.lost.unwrap_or(0), received.since_start.missed.into());
         Stages {
             published: self.senders.iter().copied().map(Published::of).collect(),
@@ -95,21 +89,31 @@ impl<'a> Pairing<'a> {
             longest_work: reader.timing().map_or(0, |timing| timing.longest_work(reader.timeline_id())),
             since_skip: reader.domain.now().saturating_sub(skips.last),
             skip_period: skips.longest_gap,
-            // Inexact work may really be idle time, so it counts only while messages are waiting.
-            dominant_work: dominant_work.filter(|dominant_work| dominant_work.has_exact_time || waited.is_some()),
+            dominant_work: self.dominant_work(&received, age, waited),
             is_starved: reader.timing().is_some_and(|timing| timing.starved_run_time(reader.timeline_id()).is_some()),
-            wants_only_newest: reader.detail.kind == Kind::Subscription
-                && qos.history == History::KeepLast
-                && qos.depth == 1,
+            wants_only_newest: is_subscription && qos.history == History::KeepLast && qos.depth == 1,
             has_bursts: self.senders.iter().any(|sender| sender.has_bursts()),
             lacks_memory: self.senders.iter().any(|sender| sender.sent().dropped_per_second > 0.0),
             has_expired: self.with_expired_message().is_some(),
-            sent_too_early: reader.detail.kind == Kind::Subscription
+            sent_too_early: is_subscription
                 && qos.durability == Durability::Volatile
                 && self.newest_sender().and_then(Endpoint::newest).is_some_and(|it| it.sent_at < received.stats.since),
             is_remote: reader.is_remote(),
             is_unconfirmed: reader.is_remote() && qos.reliability == Reliability::BestEffort,
         }
+    }
+
+    /// The work that explains why messages are old or wait.
+    fn dominant_work(&self, received: &Received, age: Option<u64>, waited: Option<u64>) -> Option<DominantWork> {
+        let from = match waited {
+            Some(waited) if received.taken == 0 => self.reader.domain.now() - waited,
+            _ => received.stats.newest_taken,
+        };
+        let work = age.max(waited).and_then(|delay| dominant_work(self.reader, from, delay.max(LATE)));
+        // If the reader is not stalled right now, use the work that caused its last skip.
+        let work = work.or_else(|| stall(self.reader, received.stats.skips.last));
+        // Inexact work may really be idle time, so it counts only while messages are waiting.
+        work.filter(|work| work.has_exact_time || waited.is_some())
     }
 
     /// How long unread messages have waited since the last take. `None` for a short wait without a lasting backlog.
@@ -193,15 +197,6 @@ impl Call {
             if client.counts_responses() { responses.iter().filter_map(|it| it.next).min() } else { None };
         let waiting = if received.has_backlog { oldest_unread.or(last_response) } else { None };
         let response_waited = waiting.map(|time| now.saturating_sub(time));
-        let last_age = received.stats.last_age;
-        let dominant_work = match response_waited {
-            Some(waited) => dominant_work(client, now - waited, waited),
-            None => dominant_work(client, received.stats.newest_taken, last_age),
-        };
-        let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
-        // Unattributed work that still runs proves nothing: after a time-out, a program may stop spinning for good.
-        let explains =
-            |it: &DominantWork| is_in_call || (it.has_exact_time && !(it.is_running && it.work == Work::Other));
         Call {
             halt: halt(client),
             sent: client.sent().total,
@@ -212,9 +207,20 @@ impl Call {
             was_too_early: last_request.is_some_and(|sent_at| sent_at < offered_at),
             handled: services.iter().filter_map(|service| service.callback()).max_by_key(|it| it.longest),
             response_waited,
-            last_age,
+            last_age: received.stats.last_age,
             mean_age: received.stats.ages.mean_since(Default::default(), 0).unwrap_or(0),
-            dominant_work: dominant_work.filter(explains),
+            dominant_work: dominant_work_of_client(client, &received, response_waited),
         }
     }
+}
+
+/// The work that explains why a response has `waited`, or else why the last response was taken late.
+fn dominant_work_of_client(client: Endpoint<'_>, received: &Received, waited: Option<u64>) -> Option<DominantWork> {
+    let work = match waited {
+        Some(waited) => dominant_work(client, client.domain.now() - waited, waited),
+        None => dominant_work(client, received.stats.newest_taken, received.stats.last_age),
+    };
+    let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
+    // Unattributed work that still runs proves nothing: after a time-out, a program may stop spinning for good.
+    work.filter(|it| is_in_call || (it.has_exact_time && !(it.is_running && it.work == Work::Other)))
 }
