@@ -6,9 +6,10 @@ use std::ffi::c_void;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use common::arrays::{bytes, ok, Message, Pair, Type};
-use common::{take_error, World};
+use common::arrays::{Message, Pair, Type};
+use common::{ok, take_error, World};
 use rmw_shoal::sys;
+use shoal_test_fixtures::loans::body;
 
 static CHECKS: AtomicUsize = AtomicUsize::new(0);
 
@@ -35,7 +36,7 @@ fn messages_in_cpp_are_copied_and_those_in_c_stay_in_place() {
     let world = World::new();
     for (language, in_place) in [("cpp", 0), ("c", 1), ("cpp", 0)] {
         let pair = Pair::new(&world, Type::new(language, "Image"));
-        let (mut image, sent) = (Message::new(pair.ty), bytes(1, 50_000));
+        let (mut image, sent) = (Message::new(pair.ty), body(1, 50_000));
         image.resize("data", sent.len());
         pixels(pair.ty, &mut image).copy_from_slice(&sent);
         // SAFETY: a handle, and a message of its type.

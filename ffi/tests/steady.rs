@@ -13,7 +13,7 @@ use std::cell::Cell;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use common::{default_profile, symbol, take_error, Text, World};
+use common::{message_type, ok, take_error, Text, World};
 use rmw_shoal::sys;
 use system_calls::Calls;
 
@@ -109,15 +109,7 @@ impl<'w> Topic<'w> {
 impl Drop for Topic<'_> {
     fn drop(&mut self) {
         // SAFETY: what `new` made.
-        unsafe {
-            assert_eq!(sys::rmw_destroy_subscription(self.world.node, self.subscription), sys::RMW_RET_OK);
-            assert_eq!(
-                sys::rmw_destroy_publisher(self.world.node, self.publisher),
-                sys::RMW_RET_OK,
-                "{}",
-                take_error()
-            );
-        }
+        unsafe { self.world.destroy(self.publisher, self.subscription) };
     }
 }
 
@@ -249,10 +241,7 @@ fn publishing_does_not_allocate_once_warm() {
     assert_eq!(allocated, 0);
     assert!(allocations(|| drop(std::hint::black_box(Box::new(1)))) > 0, "the count works");
     // SAFETY: as above.
-    unsafe {
-        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_destroy_publisher(world.node, publisher), sys::RMW_RET_OK);
-    }
+    unsafe { world.destroy(publisher, subscription) };
 }
 
 #[test]
@@ -262,20 +251,10 @@ fn loaned_messages_do_not_allocate_once_warm() {
         return println!("skipped: /dev/shm has less than 1 GiB");
     }
     let world = World::new();
-    let get = symbol(
-        "libstd_msgs__rosidl_typesupport_introspection_c.so",
-        "rosidl_typesupport_introspection_c__get_message_type_support_handle__std_msgs__msg__Float64",
-    );
-    let ok = |code| assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-    // SAFETY: the signature that rosidl gives the symbol; handles and places that live across the calls.
+    let types = message_type("c", "std_msgs", "Float64");
+    let (publisher, subscription) = world.endpoints(types, c"/t");
+    // SAFETY: handles and places that live across the calls.
     unsafe {
-        type Get = extern "C" fn() -> *const sys::rosidl_message_type_support_t;
-        let types = std::mem::transmute::<*mut std::ffi::c_void, Get>(get)();
-        let options = sys::rmw_get_default_publisher_options();
-        let publisher = sys::rmw_create_publisher(world.node, types, c"/t".as_ptr(), &default_profile(), &options);
-        let options = sys::rmw_get_default_subscription_options();
-        let subscription =
-            sys::rmw_create_subscription(world.node, types, c"/t".as_ptr(), &default_profile(), &options);
         let exchange = || {
             let mut messages = [null_mut(); 20];
             for message in &mut messages {
@@ -294,8 +273,7 @@ fn loaned_messages_do_not_allocate_once_warm() {
             exchange();
         }
         assert_eq!(allocations(exchange), 0);
-        ok(sys::rmw_destroy_subscription(world.node, subscription));
-        ok(sys::rmw_destroy_publisher(world.node, publisher));
+        world.destroy(publisher, subscription);
     }
 }
 
@@ -313,10 +291,7 @@ fn counting_matches_does_not_allocate() {
     });
     assert_eq!((readers, writers, allocated), (1, 1, 0));
     // SAFETY: as above.
-    unsafe {
-        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_destroy_publisher(world.node, publisher), sys::RMW_RET_OK);
-    }
+    unsafe { world.destroy(publisher, subscription) };
 }
 
 static GUARD: AtomicPtr<sys::rmw_guard_condition_t> = AtomicPtr::new(null_mut());

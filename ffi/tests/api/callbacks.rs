@@ -6,7 +6,7 @@ use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use crate::common::{default_profile, set_bool_type, take_error, Text, World};
+use crate::common::{default_profile, ok, set_bool_type, take_error, Text, World};
 use rmw_shoal::sys;
 use shoal_test_support::patience;
 
@@ -33,8 +33,7 @@ fn publish(publisher: *const sys::rmw_publisher_t, count: usize) {
     let text = Text::new("x");
     for _ in 0..count {
         // SAFETY: handles of ours and a message of their type.
-        let code = unsafe { sys::rmw_publish(publisher, text.as_ptr(), null_mut()) };
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(unsafe { sys::rmw_publish(publisher, text.as_ptr(), null_mut()) });
     }
 }
 
@@ -44,8 +43,7 @@ fn on_new_message(
     data: *const c_void,
 ) {
     // SAFETY: a handle of ours; the user data lives until the callback is cleared.
-    let code = unsafe { sys::rmw_subscription_set_on_new_message_callback(subscription, callback, data) };
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_subscription_set_on_new_message_callback(subscription, callback, data) });
 }
 
 #[test]
@@ -65,9 +63,9 @@ fn messages_are_counted_though_nobody_waits() {
     assert_eq!(first.load(Ordering::Acquire), 7, "called after it was cleared");
     // SAFETY: handles of ours, used for the last time; destroying clears the callback.
     unsafe {
-        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_destroy_subscription(world.node, subscription));
         publish(publisher, 1);
-        assert_eq!(sys::rmw_destroy_publisher(world.node, publisher), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_destroy_publisher(world.node, publisher));
     }
     assert_eq!(second.load(Ordering::Acquire), 2, "called after the end of the subscription");
 }
@@ -88,16 +86,14 @@ fn requests_and_responses_are_counted_though_nobody_waits() {
         assert_eq!(codes, [sys::RMW_RET_OK; 2], "{}", take_error());
         for round in 1..=20 {
             let (request, mut sequence) = (true, 0);
-            let code = sys::rmw_send_request(client, (&raw const request).cast(), &mut sequence);
-            assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+            ok(sys::rmw_send_request(client, (&raw const request).cast(), &mut sequence));
             reaches(&asked, round);
             let mut info: sys::rmw_service_info_t = std::mem::zeroed();
             let (mut got, mut taken) = (false, false);
             let code = sys::rmw_take_request(service, &mut info, (&raw mut got).cast(), &mut taken);
             assert_eq!((code, taken), (sys::RMW_RET_OK, true), "{}", take_error());
             let mut answer = Response { success: true, message: Text::new("done") };
-            let code = sys::rmw_send_response(service, &mut info.request_id, (&raw mut answer).cast());
-            assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+            ok(sys::rmw_send_response(service, &mut info.request_id, (&raw mut answer).cast()));
             reaches(&answered, round);
         }
         let codes = [
@@ -122,8 +118,7 @@ unsafe extern "C" fn destroy(user_data: *const c_void, _number_of_events: usize)
     let own = unsafe { &*user_data.cast::<Own>() };
     let subscription = own.subscription.swap(null_mut(), Ordering::AcqRel);
     // SAFETY: handles of ours, used for the last time.
-    let code = unsafe { sys::rmw_destroy_subscription(own.node, subscription) };
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_destroy_subscription(own.node, subscription) });
     own.calls.fetch_add(1, Ordering::Release);
 }
 
@@ -137,8 +132,7 @@ fn a_callback_may_destroy_its_subscription() {
     reaches(&own.calls, 1);
     publish(publisher, 1);
     // SAFETY: a handle of ours, used for the last time.
-    let code = unsafe { sys::rmw_destroy_publisher(world.node, publisher) };
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_destroy_publisher(world.node, publisher) });
     reaches(&own.calls, 1);
 }
 
@@ -150,10 +144,10 @@ fn a_callback_that_is_set_after_a_shutdown_is_never_called() {
     on_new_message(subscription, Some(add), data(&sum));
     // SAFETY: handles of ours; the world shuts down once more at its end, which is allowed.
     unsafe {
-        assert_eq!(sys::rmw_shutdown(&mut *world.context), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_shutdown(&mut *world.context));
         on_new_message(subscription, Some(add), data(&sum));
         on_new_message(subscription, None, null());
-        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_destroy_subscription(world.node, subscription));
     }
     assert_eq!(sum.into_inner(), 0);
 }
@@ -182,16 +176,15 @@ fn a_context_ends_while_a_callback_of_it_runs() {
         reaches(&flags[0], 1);
         // SAFETY: the world's own context.
         unsafe {
-            assert_eq!(sys::rmw_shutdown(&mut *world.context), sys::RMW_RET_OK, "{}", take_error());
-            assert_eq!(sys::rmw_context_fini(&mut *world.context), sys::RMW_RET_OK, "{}", take_error());
+            ok(sys::rmw_shutdown(&mut *world.context));
+            ok(sys::rmw_context_fini(&mut *world.context));
         }
         flags[1].store(1, Ordering::Release);
     });
     // SAFETY: handles of ours, used for the last time.
     unsafe {
-        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK, "{}", take_error());
-        assert_eq!(sys::rmw_destroy_publisher(world.node, publisher), sys::RMW_RET_OK, "{}", take_error());
-        assert_eq!(sys::rmw_destroy_node(world.node), sys::RMW_RET_OK, "{}", take_error());
+        world.destroy(publisher, subscription);
+        ok(sys::rmw_destroy_node(world.node));
     }
     // Do not drop the world: that would finalize the context a second time.
     std::mem::forget(world);

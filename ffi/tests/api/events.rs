@@ -6,7 +6,7 @@ use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{a_day, default_profile, take_error, Pair, Text};
+use crate::common::{a_day, default_profile, ok, take_error, Pair, Text};
 use rmw_shoal::sys;
 use shoal_test_support::patience;
 
@@ -60,8 +60,7 @@ fn take<T: Copy>(event: &sys::rmw_event_t) -> T {
     // SAFETY: the status is plain integers of the event's type and wholly initialized before the call.
     unsafe {
         status.as_mut_ptr().cast::<u8>().write_bytes(0xff, size_of::<T>());
-        let code = sys::rmw_take_event(event, status.as_mut_ptr().cast(), &mut taken);
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_take_event(event, status.as_mut_ptr().cast(), &mut taken));
         assert!(taken);
         status.assume_init()
     }
@@ -153,8 +152,7 @@ fn silence_of_a_manual_publisher_is_reported_to_both_sides() {
     assert_eq!(pair.wait(&mut events, time(200)), [false; 3]);
     let message = Text::new("x");
     // SAFETY: a handle and a message that live across the call.
-    let code = unsafe { sys::rmw_publish(pair.publisher, message.as_ptr(), null_mut()) };
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_publish(pair.publisher, message.as_ptr(), null_mut()) });
     // The lease starts before the message is written, and the deadline afterwards.
     let two_deadlines_later = Instant::now() + Duration::from_millis(100);
     while pair.wait(&mut events, a_day()) != [true; 3] || Instant::now() < two_deadlines_later {}
@@ -167,7 +165,7 @@ fn silence_of_a_manual_publisher_is_reported_to_both_sides() {
     assert_eq!((after.not_alive_count, after.not_alive_count_change), (1, 1));
     assert_eq!((after.alive_count, after.alive_count_change), (0, 0));
     // SAFETY: as above.
-    assert_eq!(unsafe { sys::rmw_publisher_assert_liveliness(pair.publisher) }, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_publisher_assert_liveliness(pair.publisher) });
     let again: sys::rmw_liveliness_changed_status_t = take(&changed);
     assert_eq!(again.alive_count + again.not_alive_count, 1);
 }
@@ -194,7 +192,7 @@ fn callbacks_count_events_though_nobody_waits() {
     let data: *const c_void = (&raw const sum).cast();
     // SAFETY: handles of ours; the user data lives until the callback is cleared.
     unsafe {
-        assert_eq!(sys::rmw_event_set_callback(&mut event, Some(add), data), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_event_set_callback(&mut event, Some(add), data));
         reaches(1);
         let more = pair.world.subscription(c"/t");
         reaches(2);
@@ -202,7 +200,7 @@ fn callbacks_count_events_though_nobody_waits() {
         reaches(3);
         let matched: sys::rmw_matched_status_t = take(&event);
         assert_eq!((matched.total_count, matched.current_count), (2, 1), "a call takes nothing");
-        assert_eq!(sys::rmw_event_set_callback(&mut event, None, null_mut()), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_event_set_callback(&mut event, None, null_mut()));
         let late = pair.world.subscription(c"/t");
         assert_eq!(sys::rmw_destroy_subscription(pair.world.node, late), sys::RMW_RET_OK);
     }
@@ -241,7 +239,7 @@ fn what_is_no_event_of_ours_is_refused() {
     let (mut good, mut taken) = (good, false);
     // SAFETY: as above.
     unsafe {
-        assert_eq!(sys::rmw_event_set_callback(&mut good, None, null_mut()), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_event_set_callback(&mut good, None, null_mut()));
         assert_eq!(sys::rmw_event_fini(&mut good), sys::RMW_RET_OK);
         assert_eq!(sys::rmw_take_event(&good, room, &mut taken), sys::RMW_RET_INCORRECT_RMW_IMPLEMENTATION);
         take_error();

@@ -2,7 +2,7 @@
 
 use std::ffi::CStr;
 
-use crate::common::{take_error, Pair, World};
+use crate::common::{ok, take_error, Pair, World};
 use rmw_shoal::sys;
 
 fn strings(array: &sys::rcutils_string_array_t) -> Vec<String> {
@@ -17,8 +17,7 @@ fn nodes_are_listed_with_their_enclaves_and_errors_name_the_argument() {
     unsafe {
         let zero = || sys::rcutils_get_zero_initialized_string_array();
         let (mut names, mut namespaces, mut enclaves) = (zero(), zero(), zero());
-        let code = sys::rmw_get_node_names_with_enclaves(world.node, &mut names, &mut namespaces, &mut enclaves);
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_get_node_names_with_enclaves(world.node, &mut names, &mut namespaces, &mut enclaves));
         assert_eq!([&names, &namespaces, &enclaves].map(strings), [["tester"], ["/"], ["/"]]);
         assert_eq!(sys::rmw_get_node_names(world.node, &mut names, &mut zero()), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("node_names is not zero-initialized"));

@@ -5,7 +5,7 @@ use std::ffi::{c_int, c_void};
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use crate::common::{options_of_role, take_error, Text, World};
+use crate::common::{ok, options_of_role, take_error, Text, World};
 use rmw_shoal::sys;
 use shoal_test_support::{role, run, TempDir};
 
@@ -82,8 +82,7 @@ fn exits_during_a_take() {
     fn set_callback(callback: sys::rmw_event_callback_t) {
         let subscription = SUBSCRIPTION.load(Ordering::Relaxed);
         // SAFETY: a live subscription, and a callback that uses no data.
-        let code = unsafe { sys::rmw_subscription_set_on_new_message_callback(subscription, callback, null()) };
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(unsafe { sys::rmw_subscription_set_on_new_message_callback(subscription, callback, null()) });
     }
     extern "C" fn clear_callback() {
         // For these messages, the thread of the callbacks waits for the lock of the interrupted take.

@@ -4,7 +4,7 @@
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 
-use crate::common::{self, options, take_error, World};
+use crate::common::{self, ok, options, take_error, World};
 use rmw_shoal::sys;
 use shoal_test_support::sized;
 
@@ -23,7 +23,7 @@ fn finalized_options_and_an_incomplete_allocator_are_refused_with_a_reason() {
     let mut options = options(Some(c"/enclave"));
     // SAFETY: options and an allocator that live across the calls.
     unsafe {
-        assert_eq!(sys::rmw_init_options_fini(&mut options), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_init_options_fini(&mut options));
         assert!(options.enclave.is_null());
         assert_eq!(sys::rmw_init_options_fini(&mut options), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("zero-initialized"));
@@ -157,7 +157,7 @@ fn a_trigger_may_come_after_the_end_of_the_guard_condition_and_its_context() {
                 unsafe {
                     let new = sys::rmw_create_guard_condition((&raw const *world.context).cast_mut());
                     guard.store(new, Ordering::Release);
-                    assert_eq!(sys::rmw_destroy_guard_condition(new), sys::RMW_RET_OK, "{}", take_error());
+                    ok(sys::rmw_destroy_guard_condition(new));
                 }
             }
             over.store(true, Ordering::Relaxed);

@@ -2,40 +2,17 @@
 //! of errors. Some types are made by hand for their size.
 
 use std::cell::Cell;
-use std::ffi::{c_char, c_void, CStr, CString};
+use std::ffi::{c_void, CStr, CString};
 use std::mem::zeroed;
-use std::ptr::{null, null_mut};
+use std::ptr::null_mut;
 use std::time::Duration;
 
-use crate::common::{default_profile, string_type, symbol, take_error, World};
+use crate::common::{find_itself, message_type, ok, string_type, take_error, World};
 use crate::in_place::forks::child_keeps;
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
-
-/// A generated type of the ROS prefix, by language (`c` or `cpp`).
-fn generated(language: &str, package: &str, message: &str) -> *const Support {
-    let get = symbol(
-        &format!("lib{package}__rosidl_typesupport_introspection_{language}.so"),
-        &format!(
-            "rosidl_typesupport_introspection_{language}__get_message_type_support_handle__{package}__msg__{message}"
-        ),
-    );
-    // SAFETY: the signature that rosidl gives this symbol.
-    unsafe { std::mem::transmute::<*mut c_void, extern "C" fn() -> *const Support>(get)() }
-}
-
-/// Finds itself when asked for its own identifier, as generated type supports do.
-unsafe extern "C" fn find(support: *const Support, identifier: *const c_char) -> *const Support {
-    // SAFETY: both are what the library under test was given here.
-    let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
-    if same {
-        support
-    } else {
-        null()
-    }
-}
 
 thread_local! {
     static HOW: Cell<u32> = const { Cell::new(99) };
@@ -64,7 +41,7 @@ fn made(size: usize) -> *const Support {
     members.init_function = Some(init);
     members.members_ = Box::leak(Box::new(member));
     support.typesupport_identifier = c"rosidl_typesupport_introspection_c".as_ptr();
-    support.func = Some(find);
+    support.func = Some(find_itself);
     support.data = std::ptr::from_mut(Box::leak(Box::new(members))).cast();
     Box::leak(Box::new(support))
 }
@@ -79,23 +56,14 @@ struct Pair<'w> {
 
 impl<'w> Pair<'w> {
     fn new(world: &'w World, types: *const Support, topic: &CStr) -> Pair<'w> {
-        let profile = default_profile();
-        // SAFETY: handles and arguments that live across the calls.
-        let (publisher, subscription) = unsafe {
-            let options = sys::rmw_get_default_publisher_options();
-            let publisher = sys::rmw_create_publisher(world.node, types, topic.as_ptr(), &profile, &options);
-            let options = sys::rmw_get_default_subscription_options();
-            (publisher, sys::rmw_create_subscription(world.node, types, topic.as_ptr(), &profile, &options))
-        };
-        assert!(!publisher.is_null() && !subscription.is_null(), "{}", take_error());
+        let (publisher, subscription) = world.endpoints(types, topic);
         Pair { world, types, publisher, subscription }
     }
 
     fn borrow(&self) -> *mut u8 {
         let mut at = null_mut();
         // SAFETY: a handle, a type and a place that live across the call.
-        let code = unsafe { sys::rmw_borrow_loaned_message(self.publisher, self.types, &mut at) };
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(unsafe { sys::rmw_borrow_loaned_message(self.publisher, self.types, &mut at) });
         at.cast()
     }
 
@@ -112,8 +80,7 @@ impl<'w> Pair<'w> {
     fn take(&self) -> Option<*mut u8> {
         let (mut at, mut taken) = (null_mut(), false);
         // SAFETY: a handle and places that live across the call.
-        let code = unsafe { sys::rmw_take_loaned_message(self.subscription, &mut at, &mut taken, null_mut()) };
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(unsafe { sys::rmw_take_loaned_message(self.subscription, &mut at, &mut taken, null_mut()) });
         assert_eq!(taken, !at.is_null());
         taken.then_some(at.cast())
     }
@@ -127,10 +94,7 @@ impl<'w> Pair<'w> {
 impl Drop for Pair<'_> {
     fn drop(&mut self) {
         // SAFETY: what `new` made.
-        unsafe {
-            assert_eq!(sys::rmw_destroy_subscription(self.world.node, self.subscription), sys::RMW_RET_OK);
-            assert_eq!(sys::rmw_destroy_publisher(self.world.node, self.publisher), sys::RMW_RET_OK);
-        }
+        unsafe { self.world.destroy(self.publisher, self.subscription) };
     }
 }
 
@@ -151,7 +115,7 @@ fn a_forked_child_keeps_the_message_that_its_parent_returns() {
             let lent = pair.borrow();
             // SAFETY: the message has so many bytes.
             unsafe { lent.write_bytes(number, SIZE) };
-            assert_eq!(pair.publish(lent), sys::RMW_RET_OK, "{}", take_error());
+            ok(pair.publish(lent));
             pair.take().expect("it was sent")
         };
         let held = send_and_take(1);
@@ -169,14 +133,14 @@ fn a_forked_child_keeps_the_message_that_its_parent_returns() {
 fn a_message_of_either_language_is_lent_sent_and_read() {
     let world = World::new();
     for language in ["c", "cpp"] {
-        let pair = Pair::new(&world, generated(language, "geometry_msgs", "Point"), c"/t");
+        let pair = Pair::new(&world, message_type(language, "geometry_msgs", "Point"), c"/t");
         let lent = pair.borrow();
         // SAFETY: a Point is three doubles.
         unsafe {
             assert_eq!(bytes::<24>(lent), [0; 24], "initialised");
             lent.cast::<[f64; 3]>().write([1.0, 2.0, 3.0]);
         }
-        assert_eq!(pair.publish(lent), sys::RMW_RET_OK, "{}", take_error());
+        ok(pair.publish(lent));
         // SAFETY: integers, an array and a bool.
         let mut info: sys::rmw_message_info_t = unsafe { zeroed() };
         let (mut at, mut taken) = (null_mut(), false);
@@ -189,7 +153,7 @@ fn a_message_of_either_language_is_lent_sent_and_read() {
         }
         assert_eq!((info.publication_sequence_number, info.reception_sequence_number), (1, 1));
         assert!(info.source_timestamp > 0 && info.received_timestamp >= info.source_timestamp);
-        assert_eq!(pair.done(at.cast()), sys::RMW_RET_OK, "{}", take_error());
+        ok(pair.done(at.cast()));
     }
 }
 
@@ -197,7 +161,7 @@ fn a_message_of_either_language_is_lent_sent_and_read() {
 fn a_lent_message_has_its_defaults() {
     let world = World::new();
     for language in ["c", "cpp"] {
-        let pair = Pair::new(&world, generated(language, "test_msgs", "Defaults"), c"/t");
+        let pair = Pair::new(&world, message_type(language, "test_msgs", "Defaults"), c"/t");
         // SAFETY: handles of ours.
         let can_loan = unsafe { (*pair.publisher).can_loan_messages && (*pair.subscription).can_loan_messages };
         assert!(can_loan, "booleans and padding inside do not matter to a publisher");
@@ -210,7 +174,7 @@ fn a_lent_message_has_its_defaults() {
                 assert_eq!(u64::from_ne_bytes(bytes(lent.add(40))), 50_000_000);
                 lent.write_bytes(0x01, 48);
             }
-            assert_eq!(pair.publish(lent), sys::RMW_RET_OK, "{}", take_error());
+            ok(pair.publish(lent));
             let read = pair.take().expect("the message");
             // SAFETY: a message of 48 bytes.
             unsafe { assert_eq!(bytes::<3>(read), [1, 1, 1]) };
@@ -222,7 +186,7 @@ fn a_lent_message_has_its_defaults() {
 #[test]
 fn a_boolean_that_is_none_is_no_message() {
     let world = World::new();
-    let pair = Pair::new(&world, generated("c", "test_msgs", "Defaults"), c"/t");
+    let pair = Pair::new(&world, message_type("c", "test_msgs", "Defaults"), c"/t");
     let lent = pair.borrow();
     // SAFETY: the boolean is the first byte.
     unsafe { lent.write(2) };
@@ -247,7 +211,7 @@ fn small_messages_are_initialised_whole_and_large_ones_in_their_defaults() {
             assert_eq!(lent.read(), 7);
             lent.write_bytes(0xff, size);
         }
-        assert_eq!(pair.give_back(lent), sys::RMW_RET_OK, "{}", take_error());
+        ok(pair.give_back(lent));
         let again = pair.borrow();
         // SAFETY: as above.
         unsafe { assert_eq!((again.read(), again.add(size - 1).read() == 0), (7, how == whole), "{size}") };
@@ -258,7 +222,7 @@ fn small_messages_are_initialised_whole_and_large_ones_in_their_defaults() {
 #[test]
 fn a_wrong_loan_is_refused_with_its_reason_and_sends_nothing() {
     let world = World::new();
-    let (point, bytes) = (generated("c", "geometry_msgs", "Point"), made(24));
+    let (point, bytes) = (message_type("c", "geometry_msgs", "Point"), made(24));
     let (pair, other) = (Pair::new(&world, point, c"/t"), Pair::new(&world, point, c"/t"));
     let invalid = sys::RMW_RET_INVALID_ARGUMENT;
     let mut own = [0.0_f64; 3];
@@ -305,7 +269,7 @@ fn entities_are_destroyed_with_what_they_have_lent() {
     for _ in 0..10 {
         let pair = Pair::new(&world, made(1 << 20), c"/t");
         let (sent, _kept) = (pair.borrow(), pair.borrow());
-        assert_eq!(pair.publish(sent), sys::RMW_RET_OK, "{}", take_error());
+        ok(pair.publish(sent));
         assert!(pair.take().is_some());
     }
 }

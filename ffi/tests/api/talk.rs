@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 
-use crate::common::{a_day, default_profile, set_bool_type, take_error, Pair, Text, World};
+use crate::common::{a_day, default_profile, ok, set_bool_type, take_error, Pair, Text, World};
 use rmw_shoal::sys;
 
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };
@@ -16,16 +16,13 @@ fn zero_info() -> sys::rmw_message_info_t {
 fn publish(publisher: *const sys::rmw_publisher_t, text: &str) {
     let message = Text::new(text);
     // SAFETY: handles and a message that live across the call.
-    let code = unsafe { sys::rmw_publish(publisher, message.as_ptr(), null_mut()) };
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_publish(publisher, message.as_ptr(), null_mut()) });
 }
 
 fn take(subscription: *const sys::rmw_subscription_t) -> Option<String> {
     let (mut message, mut taken, mut info) = (Text::new("untouched"), true, zero_info());
     // SAFETY: as above.
-    let code =
-        unsafe { sys::rmw_take_with_info(subscription, message.as_mut_ptr(), &mut taken, &mut info, null_mut()) };
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    ok(unsafe { sys::rmw_take_with_info(subscription, message.as_mut_ptr(), &mut taken, &mut info, null_mut()) });
     assert!(taken || message.text() == "untouched");
     taken.then(|| message.text())
 }
@@ -55,7 +52,7 @@ fn a_take_leaves_the_messages_untouched_that_it_does_not_fill() {
         };
         assert_eq!(call(5), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("holds 4 entries"));
-        assert_eq!(call(4), sys::RMW_RET_OK, "{}", take_error());
+        ok(call(4));
     }
     assert_eq!(messages.iter().map(Text::text).collect::<Vec<_>>(), ["a", "b", "c", ""]);
 }
@@ -194,8 +191,7 @@ fn a_request_names_its_client_and_a_response_arrives_whole() {
         let client = sys::rmw_create_client(world.node, types, c"/s".as_ptr(), &profile);
         let service = sys::rmw_create_service(world.node, types, c"/s".as_ptr(), &profile);
         let (request, mut sequence) = (Request { data: true }, 0);
-        let code = sys::rmw_send_request(client, (&raw const request).cast(), &mut sequence);
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_send_request(client, (&raw const request).cast(), &mut sequence));
         let mut info: sys::rmw_service_info_t = std::mem::zeroed();
         let (mut asked, mut taken) = (Request { data: false }, false);
         let code = sys::rmw_take_request(service, &mut info, (&raw mut asked).cast(), &mut taken);
@@ -206,8 +202,7 @@ fn a_request_names_its_client_and_a_response_arrives_whole() {
         assert_eq!(gid.data, info.request_id.writer_guid);
 
         let mut answer = Response { success: true, message: Text::new("done") };
-        let code = sys::rmw_send_response(service, &mut info.request_id, (&raw mut answer).cast());
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_send_response(service, &mut info.request_id, (&raw mut answer).cast()));
         let mut got = Response { success: false, message: Text::new("") };
         let code = sys::rmw_take_response(client, &mut info, (&raw mut got).cast(), &mut taken);
         assert_eq!((code, taken), (sys::RMW_RET_OK, true), "{}", take_error());

@@ -6,7 +6,7 @@ use std::ptr::null_mut;
 use std::sync::OnceLock;
 
 use crate::common::native::{compiler, link, Language};
-use crate::common::{default_profile, set_bool_type, symbol, take_error, Text, World};
+use crate::common::{default_profile, message_type, ok, set_bool_type, symbol, Text, World};
 use rmw_shoal::sys;
 use shoal_test_support::isolated_with;
 
@@ -68,10 +68,6 @@ fn hex(gid: [u8; 16]) -> String {
     gid.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn ok(code: sys::rmw_ret_t) {
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-}
-
 fn zero<T>() -> T {
     // SAFETY: only for C structs, whose fields are numbers and pointers.
     unsafe { std::mem::zeroed() }
@@ -122,10 +118,7 @@ impl<'w> Pair<'w> {
 impl Drop for Pair<'_> {
     fn drop(&mut self) {
         // SAFETY: what `new` made.
-        unsafe {
-            ok(sys::rmw_destroy_subscription(self.world.node, self.subscription));
-            ok(sys::rmw_destroy_publisher(self.world.node, self.publisher));
-        }
+        unsafe { self.world.destroy(self.publisher, self.subscription) };
     }
 }
 
@@ -211,20 +204,10 @@ fn loaned_messages_are_traced_where_they_lie() {
     in_new_process(|| {
         let tracetools = Tracetools::load();
         let world = World::new();
-        let get = symbol(
-            "libstd_msgs__rosidl_typesupport_introspection_c.so",
-            "rosidl_typesupport_introspection_c__get_message_type_support_handle__std_msgs__msg__UInt64",
-        );
-        let profile = default_profile();
-        // SAFETY: the signature that rosidl gives the symbol; handles and places that live across the calls.
+        let types = message_type("c", "std_msgs", "UInt64");
+        let (publisher, subscription) = world.endpoints(types, c"/loans");
+        // SAFETY: handles and places that live across the calls.
         unsafe {
-            let get =
-                std::mem::transmute::<*mut c_void, extern "C" fn() -> *const sys::rosidl_message_type_support_t>(get);
-            let (types, topic) = (get(), c"/loans".as_ptr());
-            let options = sys::rmw_get_default_publisher_options();
-            let publisher = sys::rmw_create_publisher(world.node, types, topic, &profile, &options);
-            let options = sys::rmw_get_default_subscription_options();
-            let subscription = sys::rmw_create_subscription(world.node, types, topic, &profile, &options);
             tracetools.events();
             let (mut lent, mut got, mut none, mut taken) = (null_mut(), null_mut(), null_mut(), false);
             ok(sys::rmw_borrow_loaned_message(publisher, types, &mut lent));
@@ -240,8 +223,7 @@ fn loaned_messages_are_traced_where_they_lie() {
             ];
             assert_eq!(tracetools.events(), expected);
             ok(sys::rmw_return_loaned_message_from_subscription(subscription, got));
-            ok(sys::rmw_destroy_subscription(world.node, subscription));
-            ok(sys::rmw_destroy_publisher(world.node, publisher));
+            world.destroy(publisher, subscription);
         }
     });
 }

@@ -6,7 +6,7 @@ use std::ptr::null_mut;
 
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 
-use super::{default_profile, symbol, take_error, World};
+use super::{message_type, ok, World};
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
@@ -22,15 +22,7 @@ pub struct Type {
 
 impl Type {
     pub fn new(language: &str, message: &str) -> Type {
-        let get = symbol(
-            &format!("libsensor_msgs__rosidl_typesupport_introspection_{language}.so"),
-            &format!(
-                "rosidl_typesupport_introspection_{language}__get_message_type_support_handle__sensor_msgs__msg__\
-                 {message}"
-            ),
-        );
-        // SAFETY: the signature that rosidl gives this symbol.
-        let support = unsafe { std::mem::transmute::<*mut c_void, extern "C" fn() -> *const Support>(get)() };
+        let support = message_type(language, "sensor_msgs", message);
         Type { support, is_cpp: language == "cpp" }
     }
 
@@ -148,11 +140,6 @@ fn described(array: &sys::shoal_array_t) -> (String, char, Vec<u8>) {
     }
 }
 
-#[track_caller]
-pub fn ok(code: sys::rmw_ret_t) {
-    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-}
-
 pub struct Pair<'w> {
     world: &'w World,
     pub ty: Type,
@@ -162,15 +149,7 @@ pub struct Pair<'w> {
 
 impl<'w> Pair<'w> {
     pub fn new(world: &'w World, ty: Type) -> Pair<'w> {
-        let profile = default_profile();
-        // SAFETY: handles and arguments that live across the calls.
-        let (publisher, subscription) = unsafe {
-            let options = sys::rmw_get_default_publisher_options();
-            let publisher = sys::rmw_create_publisher(world.node, ty.support, c"/t".as_ptr(), &profile, &options);
-            let options = sys::rmw_get_default_subscription_options();
-            (publisher, sys::rmw_create_subscription(world.node, ty.support, c"/t".as_ptr(), &profile, &options))
-        };
-        assert!(!publisher.is_null() && !subscription.is_null(), "{}", take_error());
+        let (publisher, subscription) = world.endpoints(ty.support, c"/t");
         Pair { world, ty, publisher, subscription }
     }
 
@@ -219,15 +198,8 @@ impl<'w> Pair<'w> {
 impl Drop for Pair<'_> {
     fn drop(&mut self) {
         // SAFETY: what `new` made.
-        unsafe {
-            ok(sys::rmw_destroy_subscription(self.world.node, self.subscription));
-            ok(sys::rmw_destroy_publisher(self.world.node, self.publisher));
-        }
+        unsafe { self.world.destroy(self.publisher, self.subscription) };
     }
-}
-
-pub fn bytes(number: u8, size: usize) -> Vec<u8> {
-    (0..size).map(|i| number.wrapping_add((i % 251) as u8)).collect()
 }
 
 pub fn owned(arrays: &[(&str, char, &[u8])]) -> Vec<(String, char, Vec<u8>)> {

@@ -8,7 +8,7 @@ use std::ffi::{c_char, c_void, CStr, CString};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use rmw_shoal::sys;
+use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 
 /// The text of the rcutils error state, which is reset; empty when none is set.
 pub fn take_error() -> String {
@@ -21,6 +21,11 @@ pub fn take_error() -> String {
         sys::rcutils_reset_error();
         text
     }
+}
+
+#[track_caller]
+pub fn ok(code: sys::rmw_ret_t) {
+    assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
 }
 
 /// Gives the calling test another minute.
@@ -81,7 +86,7 @@ pub fn options_of_role(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
     unsafe {
         let allocator = sys::rcutils_get_default_allocator();
         let mut options = sys::rmw_get_zero_initialized_init_options();
-        assert_eq!(sys::rmw_init_options_init(&mut options, allocator), sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_init_options_init(&mut options, allocator));
         options.domain_id = NEXT.fetch_add(1, Ordering::Relaxed);
         options.discovery_options.automatic_discovery_range = sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST;
         if let Some(enclave) = enclave {
@@ -100,8 +105,8 @@ impl World {
         // SAFETY: as in `options`; the context is boxed because the node keeps its address.
         unsafe {
             let mut context = Box::new(sys::rmw_get_zero_initialized_context());
-            assert_eq!(sys::rmw_init(&options, &mut *context), sys::RMW_RET_OK, "{}", take_error());
-            assert_eq!(sys::rmw_init_options_fini(&mut options), sys::RMW_RET_OK, "{}", take_error());
+            ok(sys::rmw_init(&options, &mut *context));
+            ok(sys::rmw_init_options_fini(&mut options));
             let node = sys::rmw_create_node(&mut *context, c"tester".as_ptr(), c"/".as_ptr());
             assert!(!node.is_null(), "{}", take_error());
             World { context, node }
@@ -109,25 +114,63 @@ impl World {
     }
 
     pub fn publisher(&self, topic: &CStr) -> *mut sys::rmw_publisher_t {
-        let (profile, types) = (default_profile(), string_type());
+        self.publisher_with(string_type(), topic, &default_profile())
+    }
+
+    pub fn subscription(&self, topic: &CStr) -> *mut sys::rmw_subscription_t {
+        self.subscription_with(string_type(), topic, &default_profile())
+    }
+
+    pub fn publisher_with(
+        &self,
+        types: *const Support,
+        topic: &CStr,
+        profile: &sys::rmw_qos_profile_t,
+    ) -> *mut sys::rmw_publisher_t {
         // SAFETY: handles and arguments that live across the call.
         let publisher = unsafe {
             let options = sys::rmw_get_default_publisher_options();
-            sys::rmw_create_publisher(self.node, types, topic.as_ptr(), &profile, &options)
+            sys::rmw_create_publisher(self.node, types, topic.as_ptr(), profile, &options)
         };
         assert!(!publisher.is_null(), "{}", take_error());
         publisher
     }
 
-    pub fn subscription(&self, topic: &CStr) -> *mut sys::rmw_subscription_t {
-        let (profile, types) = (default_profile(), string_type());
+    pub fn subscription_with(
+        &self,
+        types: *const Support,
+        topic: &CStr,
+        profile: &sys::rmw_qos_profile_t,
+    ) -> *mut sys::rmw_subscription_t {
         // SAFETY: as above.
         let subscription = unsafe {
             let options = sys::rmw_get_default_subscription_options();
-            sys::rmw_create_subscription(self.node, types, topic.as_ptr(), &profile, &options)
+            sys::rmw_create_subscription(self.node, types, topic.as_ptr(), profile, &options)
         };
         assert!(!subscription.is_null(), "{}", take_error());
         subscription
+    }
+
+    /// Creates a publisher and then a subscription, both with the default QoS profile.
+    pub fn endpoints(
+        &self,
+        types: *const Support,
+        topic: &CStr,
+    ) -> (*mut sys::rmw_publisher_t, *mut sys::rmw_subscription_t) {
+        let profile = default_profile();
+        (self.publisher_with(types, topic, &profile), self.subscription_with(types, topic, &profile))
+    }
+
+    /// Destroys the subscription and then the publisher.
+    ///
+    /// # Safety
+    /// Both belong to this node, and are not used again.
+    pub unsafe fn destroy(&self, publisher: *mut sys::rmw_publisher_t, subscription: *mut sys::rmw_subscription_t) {
+        // SAFETY: the caller's promise.
+        unsafe {
+            ok(sys::rmw_destroy_subscription(self.node, subscription));
+            ok(sys::rmw_destroy_publisher(self.node, publisher));
+        }
     }
 }
 
@@ -135,9 +178,9 @@ impl Drop for World {
     fn drop(&mut self) {
         // SAFETY: what `new` made, in the reverse order.
         unsafe {
-            assert_eq!(sys::rmw_destroy_node(self.node), sys::RMW_RET_OK, "{}", take_error());
-            assert_eq!(sys::rmw_shutdown(&mut *self.context), sys::RMW_RET_OK, "{}", take_error());
-            assert_eq!(sys::rmw_context_fini(&mut *self.context), sys::RMW_RET_OK, "{}", take_error());
+            ok(sys::rmw_destroy_node(self.node));
+            ok(sys::rmw_shutdown(&mut *self.context));
+            ok(sys::rmw_context_fini(&mut *self.context));
         }
     }
 }
@@ -156,15 +199,8 @@ impl Pair {
 
     pub fn with(offered: &sys::rmw_qos_profile_t, requested: &sys::rmw_qos_profile_t) -> Pair {
         let world = World::new();
-        // SAFETY: handles and arguments that live across the calls.
-        let (publisher, subscription) = unsafe {
-            let (p, s) = (sys::rmw_get_default_publisher_options(), sys::rmw_get_default_subscription_options());
-            (
-                sys::rmw_create_publisher(world.node, string_type(), c"/t".as_ptr(), offered, &p),
-                sys::rmw_create_subscription(world.node, string_type(), c"/t".as_ptr(), requested, &s),
-            )
-        };
-        assert!(!publisher.is_null() && !subscription.is_null(), "{}", take_error());
+        let publisher = world.publisher_with(string_type(), c"/t", offered);
+        let subscription = world.subscription_with(string_type(), c"/t", requested);
         Pair { world, publisher, subscription }
     }
 }
@@ -172,10 +208,7 @@ impl Pair {
 impl Drop for Pair {
     fn drop(&mut self) {
         // SAFETY: what `new` made.
-        unsafe {
-            assert_eq!(sys::rmw_destroy_subscription(self.world.node, self.subscription), sys::RMW_RET_OK);
-            assert_eq!(sys::rmw_destroy_publisher(self.world.node, self.publisher), sys::RMW_RET_OK);
-        }
+        unsafe { self.world.destroy(self.publisher, self.subscription) };
     }
 }
 
@@ -199,14 +232,31 @@ pub fn symbol(library: &str, name: &str) -> *mut c_void {
     }
 }
 
-/// The C type support of `std_msgs/msg/String`.
-pub fn string_type() -> *const sys::rosidl_message_type_support_t {
+/// The introspection type support of a message of the ROS prefix, by language (`c` or `cpp`).
+pub fn message_type(language: &str, package: &str, message: &str) -> *const Support {
+    let flavour = format!("rosidl_typesupport_introspection_{language}");
     let get = symbol(
-        "libstd_msgs__rosidl_typesupport_introspection_c.so",
-        "rosidl_typesupport_introspection_c__get_message_type_support_handle__std_msgs__msg__String",
+        &format!("lib{package}__{flavour}.so"),
+        &format!("{flavour}__get_message_type_support_handle__{package}__msg__{message}"),
     );
     // SAFETY: the signature that rosidl_runtime_c/message_type_support_struct.h gives this symbol.
-    unsafe { std::mem::transmute::<*mut c_void, extern "C" fn() -> *const sys::rosidl_message_type_support_t>(get)() }
+    unsafe { std::mem::transmute::<*mut c_void, extern "C" fn() -> *const Support>(get)() }
+}
+
+/// Finds itself when asked for its own identifier, as generated type supports do.
+pub unsafe extern "C" fn find_itself(support: *const Support, identifier: *const c_char) -> *const Support {
+    // SAFETY: both are what the library under test was given here.
+    let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
+    if same {
+        support
+    } else {
+        std::ptr::null()
+    }
+}
+
+/// The C type support of `std_msgs/msg/String`.
+pub fn string_type() -> *const Support {
+    message_type("c", "std_msgs", "String")
 }
 
 /// The C type support of `std_srvs/srv/SetBool`.

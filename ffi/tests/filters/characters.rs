@@ -1,9 +1,10 @@
 //! Characters and small integers as filters compare them. The messages of rosidl have no field of type `char` (it comes
 //! from IDL files alone), so the types are made by hand.
 
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{c_void, CStr};
 use std::mem::zeroed;
 
+use crate::common::find_itself;
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 use rmw_shoal::typesupport::{MessageType, Scratch};
 use shoal_rmw::cdr::ENCAPSULATION;
@@ -70,7 +71,7 @@ fn with_field(type_id: u32, identifier: &CStr, show: impl FnOnce(&Support)) {
     members.init_function = Some(init);
     members.fini_function = Some(fini);
     support.typesupport_identifier = identifier.as_ptr();
-    support.func = Some(find);
+    support.func = Some(find_itself);
     support.data = (&raw const members).cast();
     show(&support);
 }
@@ -78,14 +79,3 @@ fn with_field(type_id: u32, identifier: &CStr, show: impl FnOnce(&Support)) {
 unsafe extern "C" fn init(_: *mut c_void, _: sys::rosidl_runtime_c__message_initialization) {}
 
 unsafe extern "C" fn fini(_: *mut c_void) {}
-
-/// Finds itself when asked for its own identifier, as generated type supports do.
-unsafe extern "C" fn find(support: *const Support, identifier: *const c_char) -> *const Support {
-    // SAFETY: both are what the library under test was given here.
-    let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
-    if same {
-        support
-    } else {
-        std::ptr::null()
-    }
-}

@@ -5,7 +5,7 @@ use std::ptr::null_mut;
 
 use rmw_shoal::sys;
 
-use crate::common::{self, take_error, World};
+use crate::common::{self, ok, take_error, World};
 use crate::typesupport::message::{Handle, Message};
 
 type Options = sys::rmw_subscription_content_filter_options_t;
@@ -23,14 +23,13 @@ impl Filter {
             let allocator = sys::rcutils_get_default_allocator();
             let mut options = sys::rmw_get_zero_initialized_content_filter_options();
             let (count, first) = (pointers.len(), pointers.as_mut_ptr());
-            let code = sys::rmw_subscription_content_filter_options_init(
+            ok(sys::rmw_subscription_content_filter_options_init(
                 expression.as_ptr(),
                 count,
                 first,
                 &allocator,
                 &mut options,
-            );
-            assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+            ));
             Filter(options)
         }
     }
@@ -127,8 +126,7 @@ impl Reader {
             let mut array = sys::rcutils_get_zero_initialized_uint8_array();
             assert_eq!(sys::rcutils_uint8_array_init(&mut array, 0, &allocator), sys::RMW_RET_OK);
             let mut taken = false;
-            let code = sys::rmw_take_serialized_message(self.handle, &mut array, &mut taken, null_mut());
-            assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+            ok(sys::rmw_take_serialized_message(self.handle, &mut array, &mut taken, null_mut()));
             let bytes = taken.then(|| std::slice::from_raw_parts(array.buffer, array.buffer_length).to_vec());
             assert_eq!(sys::rcutils_uint8_array_fini(&mut array), sys::RMW_RET_OK);
             bytes
@@ -150,20 +148,13 @@ pub struct Writer {
 
 impl Writer {
     pub fn new(world: &World, types: Handle) -> Writer {
-        let profile = common::default_profile();
-        // SAFETY: arguments that live across the call.
-        let handle = unsafe {
-            let options = sys::rmw_get_default_publisher_options();
-            sys::rmw_create_publisher(world.node, types, c"/t".as_ptr(), &profile, &options)
-        };
-        assert!(!handle.is_null(), "{}", take_error());
+        let handle = world.publisher_with(types, c"/t", &common::default_profile());
         Writer { node: world.node, handle }
     }
 
     pub fn publish(&self, message: &Message) {
         // SAFETY: a message of the publisher's type.
-        let code = unsafe { sys::rmw_publish(self.handle, message.ptr().cast(), null_mut()) };
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(unsafe { sys::rmw_publish(self.handle, message.ptr().cast(), null_mut()) });
     }
 }
 

@@ -7,7 +7,7 @@ mod put;
 use std::ffi::{c_char, CStr};
 use std::ptr::{null, null_mut};
 
-use crate::common::{take_error, World};
+use crate::common::{ok, take_error, World};
 use crate::typesupport::message::{Handle, Language, Message, Types};
 use crate::typesupport::prefix;
 use handles::{Filter, Reader, Writer};
@@ -177,9 +177,7 @@ fn typed(reader: &Reader, types: Handle) -> Vec<i32> {
         info_sequence.data = infos.as_mut_ptr();
         info_sequence.capacity = 4;
         let mut taken = 0;
-        let code =
-            sys::rmw_take_sequence(reader.handle, 4, &mut message_sequence, &mut info_sequence, &mut taken, null_mut());
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+        ok(sys::rmw_take_sequence(reader.handle, 4, &mut message_sequence, &mut info_sequence, &mut taken, null_mut()));
         taken
     };
     let offset = messages[0].members;

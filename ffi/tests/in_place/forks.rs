@@ -7,8 +7,9 @@ use std::ptr::null_mut;
 use rmw_shoal::sys;
 use shoal_test_support::isolated;
 
-use crate::common::arrays::{bytes, first, ok, Message, Pair, Type, LANGUAGES};
-use crate::common::World;
+use crate::common::arrays::{first, Message, Pair, Type, LANGUAGES};
+use crate::common::{ok, World};
+use shoal_test_fixtures::loans::body;
 
 /// Frames of this size share their first and last page with other frames.
 const SIZE: usize = 10_000;
@@ -35,7 +36,7 @@ pub fn child_keeps(frames: &[(*const u8, Vec<u8>)], go_on: impl FnOnce()) -> boo
 }
 
 fn send(pair: &Pair<'_>, number: u8) {
-    ok(pair.publish(&mut Message::new(pair.ty), &[("data", 'B', &bytes(number, SIZE))]));
+    ok(pair.publish(&mut Message::new(pair.ty), &[("data", 'B', &body(number, SIZE))]));
 }
 
 /// Makes the publisher overwrite each buffer that no subscription has on loan.
@@ -57,7 +58,7 @@ fn a_child_keeps_the_received_frames_that_its_parent_releases() {
             for number in 1..=3 {
                 send(&pair, number);
                 let mut message = pair.take();
-                frames.push((first(&mut message).cast_const(), bytes(number, SIZE)));
+                frames.push((first(&mut message).cast_const(), body(number, SIZE)));
                 held.push(message);
             }
             let go_on = || {

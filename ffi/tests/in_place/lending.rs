@@ -4,8 +4,9 @@ use std::ptr::null_mut;
 
 use rmw_shoal::sys;
 
-use crate::common::arrays::{bytes, first, ok, owned, Message, Pair, Type, LANGUAGES};
-use crate::common::{take_error, World};
+use crate::common::arrays::{first, owned, Message, Pair, Type, LANGUAGES};
+use crate::common::{ok, take_error, World};
+use shoal_test_fixtures::loans::body;
 
 #[test]
 fn an_array_that_a_publisher_lends_is_sent_from_where_it_is_also_when_other_fields_change_their_length() {
@@ -20,7 +21,7 @@ fn an_array_that_a_publisher_lends_is_sent_from_where_it_is_also_when_other_fiel
             let (_, _, room) = &message.arrays()[0];
             assert_eq!(room.len(), 100_000);
             let at = first(&mut message);
-            let sent = bytes(number, 100_000);
+            let sent = body(number, 100_000);
             // SAFETY: memory that was lent for as many bytes.
             unsafe { at.copy_from_nonoverlapping(sent.as_ptr(), sent.len()) };
             // SAFETY: a handle, and a message of its type.
@@ -43,7 +44,7 @@ fn a_lent_array_is_copied_when_the_other_fields_have_grown_or_another_publisher_
         let ty = Type::new(language, "PointCloud2");
         let pair = Pair::new(&world, ty);
         let mut message = Message::new(ty);
-        let sent = bytes(3, 50_000);
+        let sent = body(3, 50_000);
         for fields in [0, 1, 53, 4000, 2] {
             ok(pair.lend(&mut message, c"data", sent.len()));
             // SAFETY: memory that was lent for as many bytes.
@@ -70,7 +71,7 @@ fn a_lent_array_that_is_shortened_or_emptied_arrives_without_the_other_elements(
     for language in LANGUAGES {
         let pair = Pair::new(&world, Type::new(language, "PointCloud2"));
         let mut message = Message::new(pair.ty);
-        let sent = bytes(5, 50_000);
+        let sent = body(5, 50_000);
         for size in [sent.len(), 0, 20_000, 1, 0] {
             ok(pair.lend(&mut message, c"data", sent.len()));
             // SAFETY: memory that was lent for as many bytes.
@@ -95,7 +96,7 @@ fn fields_behind_a_lent_array_may_grow_by_the_margin_before_it_is_copied() {
         let (margin, mut count) = (sys::SHOAL_IN_PLACE_MARGIN as usize / 4, 0);
         for (number, (more, stays)) in (0..).zip([(2000, false), (margin, true), (margin + 1, false), (0, true)]) {
             count += more;
-            let sent = bytes(number, 20_000);
+            let sent = body(number, 20_000);
             ok(pair.lend(&mut message, c"ranges", sent.len() / 4));
             let at = first(&mut message);
             // SAFETY: memory that was lent for as many bytes.
@@ -121,7 +122,7 @@ fn elements_from_elsewhere_can_replace_a_lent_array_for_one_message() {
         let pair = Pair::new(&world, Type::new(language, "PointCloud2"));
         let mut message = Message::new(pair.ty);
         ok(pair.lend(&mut message, c"data", 50_000));
-        let (lent, other) = (bytes(1, 50_000), bytes(2, 70_000));
+        let (lent, other) = (body(1, 50_000), body(2, 70_000));
         // SAFETY: memory that was lent for as many bytes.
         unsafe { first(&mut message).copy_from_nonoverlapping(lent.as_ptr(), lent.len()) };
         let at = first(&mut message);
@@ -150,7 +151,7 @@ fn an_array_that_was_lent_after_a_shutdown_can_be_sent_by_another_context() {
         assert_ne!(late.lend(&mut message, c"data", 1 << 62), sys::RMW_RET_OK, "{language}: no memory is that long");
         assert!(take_error().contains("4611686018427387904"));
         ok(late.lend(&mut message, c"data", 50_000));
-        let sent = bytes(3, 50_000);
+        let sent = body(3, 50_000);
         // SAFETY: memory that was lent for as many bytes.
         unsafe { first(&mut message).copy_from_nonoverlapping(sent.as_ptr(), sent.len()) };
         // SAFETY: a handle, and a message of its type.

@@ -6,16 +6,17 @@ mod lending;
 use std::ffi::c_char;
 use std::ptr::null_mut;
 
-use crate::common::arrays::{bytes, first, ok, owned, Message, Pair, Type, LANGUAGES};
-use crate::common::{take_error, World};
+use crate::common::arrays::{first, owned, Message, Pair, Type, LANGUAGES};
+use crate::common::{ok, take_error, World};
 use rmw_shoal::sys;
+use shoal_test_fixtures::loans::body;
 
 #[test]
 fn only_long_arrays_stay_in_place() {
     let world = World::new();
     for language in LANGUAGES {
         let pair = Pair::new(&world, Type::new(language, "LaserScan"));
-        let (long, short) = (bytes(1, 4096), bytes(2, 4092));
+        let (long, short) = (body(1, 4096), body(2, 4092));
         let sent = [("ranges", 'f', &long[..]), ("intensities", 'f', &short[..])];
         let mut message = Message::new(pair.ty);
         ok(pair.publish(&mut message, &sent));
@@ -39,7 +40,7 @@ fn an_array_is_named_by_its_way_through_the_message() {
         let mut message = Message::new(pair.ty);
         message.resize("ranges", 3);
         message.resize("intensities", 1);
-        let (first, last) = (bytes(1, 5000), bytes(2, 9000));
+        let (first, last) = (body(1, 5000), body(2, 9000));
         let sent = [
             ("ranges[0].echoes", 'f', &first[..]),
             ("ranges[2].echoes", 'f', &last),
@@ -58,7 +59,7 @@ fn a_message_can_be_taken_into_again_in_either_way() {
         let mut message = Message::new(pair.ty);
         let mut taken = Message::new(pair.ty);
         for number in 0..100 {
-            let sent = bytes(number, 5000 + usize::from(number));
+            let sent = body(number, 5000 + usize::from(number));
             ok(pair.publish(&mut message, &[("data", 'B', &sent)]));
             match number % 3 {
                 0 => {
@@ -81,7 +82,7 @@ fn a_message_outlives_everything_that_it_came_from() {
     for language in LANGUAGES {
         let world = World::new();
         let pair = Pair::new(&world, Type::new(language, "Image"));
-        let sent = bytes(9, 1 << 20);
+        let sent = body(9, 1 << 20);
         ok(pair.publish(&mut Message::new(pair.ty), &[("data", 'B', &sent)]));
         let mut taken = pair.take();
         let mut lent = Message::new(pair.ty);

@@ -1,25 +1,13 @@
 //! Introspection data from which no type can be compiled, as a broken or newer library might have it. The tests make it
 //! by hand.
 
-use std::ffi::{c_char, CStr};
-
+use crate::common::find_itself;
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 use rmw_shoal::typesupport::{MessageType, TypeSupportError};
 
 use super::message::Members;
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
-
-/// Finds itself when asked for its own identifier, as generated type supports do.
-unsafe extern "C" fn find(support: *const Support, identifier: *const c_char) -> *const Support {
-    // SAFETY: both are what the library under test was given here.
-    let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
-    if same {
-        support
-    } else {
-        std::ptr::null()
-    }
-}
 
 /// Compiles a message type with one field `x`. `change` makes its introspection data wrong before that.
 fn compile(change: impl FnOnce(&mut Member, &mut Members)) -> Result<(), TypeSupportError> {
@@ -35,7 +23,7 @@ fn compile(change: impl FnOnce(&mut Member, &mut Members)) -> Result<(), TypeSup
     change(&mut member, &mut members);
     members.members_ = &member;
     support.typesupport_identifier = c"rosidl_typesupport_introspection_c".as_ptr();
-    support.func = Some(find);
+    support.func = Some(find_itself);
     support.data = (&raw const members).cast();
     // SAFETY: all of it outlives the call, and nothing of it is kept.
     let compiled = unsafe { MessageType::of(&support) }?;
