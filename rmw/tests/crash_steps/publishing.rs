@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{wait, wait_in, InterruptMode, Outcome, Qos, Subscription, Waitable};
+use shoal_rmw::{wait, wait_in, InterruptMode, Outcome, Publisher, Qos, Subscription, Waitable};
 
 use super::scene::{Scene, Sleeper};
 use super::victim::{Stage, Victim};
@@ -29,8 +29,8 @@ pub fn publish(stage: &Stage) {
     send(&publisher, body(count as u8 + 1, len));
 }
 
-/// A victim that sends `count` samples, and dies while it finishes its stream.
-pub fn finish(stage: &Stage) {
+/// Sends `count` samples, arms the victim, and lets `end` act on the publisher.
+fn send_and_end(stage: &Stage, end: impl FnOnce(&Publisher)) {
     let [count] = stage.numbers();
     let context = context(stage.domain);
     let publisher = publisher(&node(&context, "victim"), "/t", depth(10));
@@ -42,23 +42,21 @@ pub fn finish(stage: &Stage) {
     stage.say("sent");
     stage.hear();
     stage.arm();
-    publisher.stream().finish().expect("it finishes");
+    end(&publisher);
+}
+
+/// A victim that sends `count` samples, and dies while it finishes its stream.
+pub fn finish(stage: &Stage) {
+    send_and_end(stage, |publisher| {
+        publisher.stream().finish().expect("it finishes");
+    });
 }
 
 /// A victim that sends `count` samples, and dies while it ends a day.
 pub fn end_day(stage: &Stage) {
-    let [count] = stage.numbers();
-    let context = context(stage.domain);
-    let publisher = publisher(&node(&context, "victim"), "/t", depth(10));
-    stage.say("ready");
-    stage.hear();
-    for number in 1..=count {
-        assert!(send(&publisher, [number as u8]) > 0);
-    }
-    stage.say("sent");
-    stage.hear();
-    stage.arm();
-    publisher.stream().end_of_day().expect("it ends");
+    send_and_end(stage, |publisher| {
+        publisher.stream().end_of_day().expect("it ends");
+    });
 }
 
 fn bodies(numbers: std::ops::RangeInclusive<usize>, len: usize) -> Vec<Vec<u8>> {
