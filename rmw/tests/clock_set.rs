@@ -12,8 +12,7 @@ use common::queues::{claim, queue, wait_for, worker, Other};
 use common::*;
 use parking_lot::Mutex;
 use shoal_rmw::{
-    wait, Context, Event, EventKind, LagBounds, Liveliness, Node, Outcome, Publisher, Qos, Status, Totals, Waitable,
-    WhenBehind,
+    Context, Event, EventKind, LagBounds, Liveliness, Node, Outcome, Publisher, Qos, Status, Totals, WhenBehind,
 };
 use shoal_test_fixtures as common;
 use shoal_test_support::say;
@@ -159,8 +158,7 @@ fn child() {
 }
 
 fn comes(context: &Arc<Context>, event: Event<'_>, timeout: Duration) -> bool {
-    let outcome = wait(context, &[Waitable::Event(event)], &mut [false], Some(timeout));
-    outcome.expect("waiting works") == Outcome::Ready
+    events::wait_for(context, event, timeout) == Outcome::Ready
 }
 
 fn shed_after(age: Duration) -> LagBounds {

@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 
+use crate::common::callbacks::set;
 use crate::common::*;
-use shoal_rmw::{Callback, Subscription};
+use shoal_rmw::Callback;
 use shoal_test_support::patience;
 
 fn adding_to(sum: &Arc<AtomicUsize>) -> Option<Callback> {
@@ -13,10 +14,6 @@ fn adding_to(sum: &Arc<AtomicUsize>) -> Option<Callback> {
     Some(Arc::new(move |count| {
         sum.fetch_add(count, Ordering::Release);
     }))
-}
-
-fn set(subscription: &Subscription, callback: Option<Callback>) {
-    subscription.on_new_message(callback).expect("a callback can be set");
 }
 
 #[test]

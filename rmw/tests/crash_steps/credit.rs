@@ -4,18 +4,15 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use shoal_rmw::{ErrorKind, History, Outcome, Publisher, Qos};
+use shoal_rmw::{ErrorKind, Outcome, Publisher};
 
 use super::scene::{root, Scene};
 use super::victim::{Stage, Victim};
+use crate::common::queues::keep_all;
 use crate::common::{context, node, publisher, send, subscription, take, take_all, Bytes};
 
 /// Samples that may be in flight.
 const LIMIT: u64 = 65_536;
-
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 fn numbered(number: u64) -> Bytes {
     Bytes(number.to_le_bytes().to_vec())

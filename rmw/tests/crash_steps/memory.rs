@@ -10,9 +10,10 @@ use shoal_test_support::TempDir;
 
 use super::scene::{options, root, Scene};
 use super::victim::{Stage, Victim};
+use crate::common::events::lost;
 use crate::common::*;
 use crate::memory::losses::become_real_time;
-use crate::memory::shortage::{in_small_memory, lost, numbers, process};
+use crate::memory::shortage::{in_small_memory, numbers, process};
 use shoal_test_support::until;
 
 /// A victim that creates its first file, then another one for a long sample, and then removes the second file.

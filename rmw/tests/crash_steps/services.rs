@@ -6,7 +6,8 @@ use shoal_rmw::{wait, Client, Outcome, Service, Waitable};
 
 use super::scene::{Scene, Sleeper};
 use super::victim::{Stage, Victim};
-use crate::common::{bytes, client, context, node, service, Bytes};
+use crate::common::services::{request, response};
+use crate::common::{client, context, node, service, Bytes};
 
 /// A victim that answers each request with the bytes of the request. After the word "die", it dies while it answers.
 pub fn serve(stage: &Stage) {
@@ -23,27 +24,14 @@ pub fn serve(stage: &Stage) {
 }
 
 fn answer(service: &Service) -> bool {
-    let mut body = Vec::new();
-    let taken = service.take(&mut |incoming| {
-        body = bytes(incoming);
-        Ok(())
-    });
-    let Some(request) = taken.expect("taking works") else { return false };
-    service.respond(request.client, request.sequence, &Bytes(body)).expect("responding works");
+    let Some((body, info)) = request(service) else { return false };
+    service.respond(info.client, info.sequence, &Bytes(body)).expect("responding works");
     true
 }
 
 /// Everything that a client can take: each response's request, and its body.
 fn responses(client: &Client) -> Vec<(i64, Vec<u8>)> {
-    let take = || {
-        let mut body = Vec::new();
-        let info = client.take(&mut |incoming| {
-            body = bytes(incoming);
-            Ok(())
-        });
-        info.expect("taking works").map(|info| (info.sequence, body))
-    };
-    std::iter::from_fn(take).collect()
+    std::iter::from_fn(|| response(client)).map(|(body, sequence)| (sequence, body)).collect()
 }
 
 fn ask(client: &Client, question: u8) {

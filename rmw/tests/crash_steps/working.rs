@@ -3,18 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_rmw::{wait_in, History, InterruptMode, Outcome, Publisher, Qos, Subscription, Waitable, WorkItem};
+use shoal_rmw::{Outcome, Publisher, Subscription, WorkItem};
 
 use super::scene::Scene;
 use super::victim::Stage;
+use crate::common::queues::{keep_all, wait_for};
 use crate::common::{context, node, publisher, send, subscription, A_DAY};
 
 /// Longer than any test.
 const LEASE: Duration = Duration::from_secs(3600);
-
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 fn queue(node: &Arc<shoal_rmw::Node>) -> Arc<Publisher> {
     let publisher = publisher(node, "/t", keep_all());
@@ -66,11 +63,6 @@ pub fn acknowledge(stage: &Stage) {
     assert!(worker.work_queue().acknowledge(&item).expect("it lives"));
 }
 
-fn wait_for(scene: &Scene, worker: &Subscription) -> Outcome {
-    let items = [Waitable::Subscription(worker)];
-    wait_in(InterruptMode::UntilResumed, &scene.context, &items, &mut [false], Some(A_DAY)).expect("waiting works")
-}
-
 #[test]
 fn an_item_whose_producer_dies_before_it_commits_it_was_never_sent() {
     let step = "claim.opened";
@@ -84,7 +76,7 @@ fn an_item_whose_producer_dies_before_it_commits_it_was_never_sent() {
     let item = claim(&worker).expect("the first one");
     assert_eq!((item.sequence, claim(&worker)), (1, None));
     assert!(worker.work_queue().acknowledge(&item).expect("it lives"));
-    assert_eq!(wait_for(&scene, &worker), Outcome::Broken);
+    assert_eq!(wait_for(&scene.context, &worker, A_DAY), Outcome::Broken);
     let event = worker.streams().take_event().expect("it lives").expect("an ending");
     assert_eq!(event.last_sequence, 1);
     scene.is_clean_after_a_look(step);
@@ -102,7 +94,7 @@ fn an_item_whose_worker_dies_claiming_it_is_given_on_after_the_next_look_for_the
     victim.dies();
     let worker = worker(&scene.node);
     assert_eq!(claim(&worker), None, "nobody has looked for the dead");
-    assert_eq!(wait_for(&scene, &worker), Outcome::Ready, "the wait does");
+    assert_eq!(wait_for(&scene.context, &worker, A_DAY), Outcome::Ready, "the wait does");
     let item = claim(&worker).expect("the dead one's");
     assert!(worker.work_queue().acknowledge(&item).expect("it lives"));
     scene.is_clean_after_a_look(step);
@@ -124,7 +116,7 @@ fn the_end_of_a_queue_is_found_although_the_last_worker_dies_before_it_tells() {
     assert_eq!(worker.streams().take_event().expect("it lives"), None, "it is not acknowledged");
     victim.tell("acknowledge");
     victim.dies();
-    assert_eq!(wait_for(&scene, &worker), Outcome::EndOfStream);
+    assert_eq!(wait_for(&scene.context, &worker, A_DAY), Outcome::EndOfStream);
     assert_eq!(claim(&worker), None, "it was acknowledged");
     scene.is_clean_after_a_look(step);
 }

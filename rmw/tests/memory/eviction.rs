@@ -10,7 +10,8 @@ use shoal_rmw::tools::Relay;
 use shoal_rmw::{Error, Node, Qos};
 use shoal_test_support::{listen, say, until};
 
-use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
+use super::shortage::{film, in_small_memory, numbers, process, IMAGE, SIZE};
+use crate::common::events::lost;
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
 use crate::common::queues::{acknowledge, claim, keep_all, worker};
 use crate::common::services::{echo, request, response};

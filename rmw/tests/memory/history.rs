@@ -5,7 +5,8 @@ use std::sync::Arc;
 use shoal_rmw::{Error, Publisher, Qos, Reliability, Subscription, KEEP_ALL_DEPTH};
 use shoal_test_support::{sized, until, Rng};
 
-use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
+use super::shortage::{film, in_small_memory, numbers, process, IMAGE, SIZE};
+use crate::common::events::lost;
 use crate::common::*;
 
 /// A latched topic, and what is known to be true of it.

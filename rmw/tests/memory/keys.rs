@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::shortage::{film, in_small_memory, lost, process, IMAGE, SIZE};
+use super::shortage::{film, in_small_memory, process, IMAGE, SIZE};
+use crate::common::events::lost;
 use crate::common::*;
 use crate::topics::keys::{keyed_publisher, send_pair, take_pairs};
 

@@ -6,7 +6,8 @@ use std::thread::ThreadId;
 use shoal_rmw::{Subscription, SubscriptionOptions, KEEP_ALL_DEPTH};
 use shoal_test_support::{domain_root, isolated, may, mount, privileged, until, Right};
 
-use super::shortage::{film, in_small_memory, lost, numbers, process};
+use super::shortage::{film, in_small_memory, numbers, process};
+use crate::common::events::lost;
 use crate::common::queues::keep_all;
 use crate::common::*;
 

@@ -4,9 +4,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_rmw::{EventKind, Node, Publisher, Qos, Reliability, Status, Subscription, KEEP_ALL_DEPTH};
+use shoal_rmw::{Node, Publisher, Qos, Reliability, Subscription, KEEP_ALL_DEPTH};
 use shoal_test_support::{domain_root, listen, mount, privileged, say, until};
 
+use crate::common::events::lost;
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
 use crate::common::queues::keep_all;
 use crate::common::*;
@@ -38,13 +39,6 @@ pub fn film(camera: &Publisher, numbers: std::ops::RangeInclusive<u8>) {
 /// The first byte of each message that can be taken.
 pub fn numbers(subscription: &Subscription) -> Vec<u8> {
     take_all(subscription).iter().map(|body| body[0]).collect()
-}
-
-pub fn lost(subscription: &Subscription) -> u64 {
-    match subscription.event(EventKind::MessageLost).take() {
-        Ok(Status::Counted(lost)) => lost.total,
-        other => panic!("{other:?}"),
-    }
 }
 
 #[test]

@@ -6,7 +6,8 @@ use std::time::Duration;
 use shoal_rmw::{Publisher, Qos, Subscription};
 use shoal_test_support::domain_root;
 
-use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
+use super::shortage::{film, in_small_memory, numbers, process, IMAGE, SIZE};
+use crate::common::events::lost;
 use crate::common::loans::{borrower, lender, send_loan, take_loan, LARGE};
 use crate::common::queues::keep_all;
 use crate::common::services::request;

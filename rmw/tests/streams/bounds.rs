@@ -6,11 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::common::clock::in_simulated_time;
+use crate::common::queues::{keep_all, wait_for};
 use crate::common::*;
-use shoal_rmw::{
-    wait_in, Context, Gid, History, InterruptMode, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription,
-    Waitable, WhenBehind,
-};
+use shoal_rmw::{Context, Gid, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription, WhenBehind};
 use shoal_test_support::sized;
 
 const CHUNK: usize = 64 << 10;
@@ -35,14 +33,9 @@ fn shed_at(messages: u32) -> LagBounds {
     LagBounds { messages: Some(messages), when_behind: WhenBehind::Shed, ..LagBounds::default() }
 }
 
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
-
 impl Scene {
     fn waited(&self, timeout: Duration) -> Outcome {
-        let items = [Waitable::Subscription(&self.slow)];
-        wait_in(InterruptMode::UntilResumed, &self.reader, &items, &mut [false], Some(timeout)).expect("waiting works")
+        wait_for(&self.reader, &self.slow, timeout)
     }
 
     fn send(&self, numbers: std::ops::RangeInclusive<u8>) {

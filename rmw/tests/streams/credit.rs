@@ -3,19 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::common::queues::keep_all;
 use crate::common::{self, *};
 use shoal_rmw::{
-    wait_in, Context, Error, ErrorKind, History, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription,
-    Waitable,
+    wait_in, Context, Error, ErrorKind, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription, Waitable,
 };
 use shoal_test_support::{say, sized, Process};
 
 const WINDOW: usize = 4;
 const CHUNK: usize = 64 << 10;
-
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 fn stream(publisher: &Arc<Publisher>, window: usize) -> Stream {
     Stream::new(publisher, window, CHUNK, &[]).expect("a stream")

@@ -3,18 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::ends::{next, wait_for};
 use crate::common::*;
-use shoal_rmw::{wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable};
+use shoal_rmw::{Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription};
 use shoal_test_support::sized;
-
-fn waited(context: &Arc<Context>, subscription: &Subscription, mode: InterruptMode, timeout: Duration) -> Outcome {
-    let items = [Waitable::Subscription(subscription)];
-    wait_in(mode, context, &items, &mut [false], Some(timeout)).expect("waiting works")
-}
-
-fn next(subscription: &Subscription) -> Option<StreamEvent> {
-    subscription.streams().take_event().expect("the context lives")
-}
 
 fn day(publisher: &Publisher, last_sequence: u64) -> Option<StreamEvent> {
     Some(StreamEvent { outcome: Outcome::EndOfDay, publisher: Some(publisher.gid()), last_sequence })
@@ -25,7 +17,7 @@ fn day(publisher: &Publisher, last_sequence: u64) -> Option<StreamEvent> {
 fn told(context: &Arc<Context>, subscription: &Subscription) -> Vec<Option<u8>> {
     let mut told = Vec::new();
     loop {
-        match waited(context, subscription, InterruptMode::UntilResumed, Duration::ZERO) {
+        match wait_for(context, subscription, InterruptMode::UntilResumed, Duration::ZERO) {
             Outcome::Ready => told.push(Some(take(subscription).expect("a sample").0[0])),
             Outcome::EndOfDay => {
                 next(subscription).expect("an event");
@@ -68,8 +60,9 @@ fn a_sleeping_reader_is_woken_by_the_end_of_a_day_in_races() {
                 publisher.stream().end_of_day().expect("it ends");
                 send(&publisher, [2]);
             });
-            let until =
-                |outcome| assert_eq!(waited(&b, &subscription, InterruptMode::UntilResumed, A_DAY), outcome, "{round}");
+            let until = |outcome| {
+                assert_eq!(wait_for(&b, &subscription, InterruptMode::UntilResumed, A_DAY), outcome, "{round}")
+            };
             until(Outcome::Ready);
             assert_eq!(take(&subscription).expect("the sample before").0, [1]);
             until(Outcome::EndOfDay);
@@ -163,8 +156,8 @@ fn an_ordinary_wait_is_ready_once_for_each_end_of_a_day() {
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
     assert_eq!(next(&subscription), None);
     publisher.stream().end_of_day().expect("it ends");
-    assert_eq!(waited(&b, &subscription, InterruptMode::Once, A_DAY), Outcome::Ready);
-    assert_eq!(waited(&b, &subscription, InterruptMode::Once, Duration::ZERO), Outcome::TimedOut, "nobody spins");
+    assert_eq!(wait_for(&b, &subscription, InterruptMode::Once, A_DAY), Outcome::Ready);
+    assert_eq!(wait_for(&b, &subscription, InterruptMode::Once, Duration::ZERO), Outcome::TimedOut, "nobody spins");
     send(&publisher, [1]);
     assert_eq!(take_all(&subscription), [[1]], "whoever only takes goes on");
 }

@@ -17,11 +17,16 @@ fn topic(outcome: Outcome) -> StreamEvent {
     StreamEvent { outcome, publisher: None, last_sequence: 0 }
 }
 
-fn next(subscription: &Subscription) -> Option<StreamEvent> {
+pub(super) fn next(subscription: &Subscription) -> Option<StreamEvent> {
     subscription.streams().take_event().expect("the context lives")
 }
 
-fn wait_for(context: &Arc<Context>, subscription: &Subscription, mode: InterruptMode, timeout: Duration) -> Outcome {
+pub(super) fn wait_for(
+    context: &Arc<Context>,
+    subscription: &Subscription,
+    mode: InterruptMode,
+    timeout: Duration,
+) -> Outcome {
     let items = [Waitable::Subscription(subscription)];
     wait_in(mode, context, &items, &mut [false], Some(timeout)).expect("waiting works")
 }

@@ -3,16 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_registry::{JoinOptions, Kind, Registration, Registry, SlotId};
 use shoal_rmw::tools::DomainLocation;
-use shoal_rmw::{History, Offered, Outcome, Publisher, Qos, Stream};
+use shoal_rmw::{Offered, Outcome, Publisher, Stream};
 
 const WINDOW: usize = 4;
-
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 fn stream(publisher: &Arc<Publisher>) -> Stream {
     Stream::new(publisher, WINDOW, 8, &[]).expect("a stream")

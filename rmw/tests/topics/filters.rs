@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::undecodable::lost;
 use crate::common::clock::{advance, in_simulated_time};
+use crate::common::events::lost;
 use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;

@@ -4,14 +4,15 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use crate::common::events::lost;
 use crate::common::*;
 use shoal_client::{FirstMessages, Tap, TapOptions};
 use shoal_message::idl::parse_definition;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::tools::{Relay, Start, MAX_KEYS};
 use shoal_rmw::{
-    Callback, EventKind, History, Incoming, KeyFields, Node, Publisher, Qos, Reliability, Status, Subscription,
-    SubscriptionOptions, TypeInfo,
+    Callback, History, Incoming, KeyFields, Node, Publisher, Qos, Reliability, Subscription, SubscriptionOptions,
+    TypeInfo,
 };
 use shoal_test_support::{sized, Rng};
 
@@ -41,11 +42,6 @@ fn pair(body: &[u8]) -> (u32, u32) {
 
 pub fn take_pairs(subscription: &Subscription) -> Vec<(u32, u32)> {
     take_all(subscription).iter().map(|body| pair(body)).collect()
-}
-
-fn lost(subscription: &Subscription) -> u64 {
-    let Ok(Status::Counted(lost)) = subscription.event(EventKind::MessageLost).take() else { panic!("no event") };
-    lost.total
 }
 
 /// Removes all but the newest `depth` messages of each key.

@@ -4,13 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::clock::{advance, in_simulated_time};
+use crate::common::queues::keep_all;
 use crate::common::*;
-use shoal_rmw::{wait, Durability, ErrorKind, History, Qos, Reliability, Waitable};
+use shoal_rmw::{wait, Durability, ErrorKind, Qos, Reliability, Waitable};
 use shoal_test_support::sized;
-
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 /// A message of which four may be in flight.
 fn large() -> Bytes {

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use crate::common::events::lost;
 use crate::common::queues;
 use crate::common::services::*;
 use crate::common::*;
 use shoal_rmw::cdr::DecodeError;
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::{EventKind, Incoming, Result, Status, Subscription};
+use shoal_rmw::{Incoming, Result};
 
 const NOISE: u8 = 0xee;
 const SENT: [u8; 5] = [NOISE, 1, NOISE, NOISE, 2];
@@ -26,13 +27,6 @@ fn decoded_by(mut take: impl FnMut(&mut dyn FnMut(Incoming) -> Result<()>) -> Re
     let mut got = Vec::new();
     while take(&mut |sample| decode(sample).map(|byte| got.push(byte))).expect("no take fails") {}
     got
-}
-
-pub(super) fn lost(reader: &Subscription) -> u64 {
-    match reader.event(EventKind::MessageLost).take().expect("a status") {
-        Status::Counted(lost) => lost.total,
-        other => panic!("{other:?}"),
-    }
 }
 
 #[derive(Debug)]

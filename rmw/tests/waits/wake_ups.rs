@@ -235,12 +235,7 @@ fn no_request_or_response_is_lost_in_races_against_parking() {
             sleep_at_once();
             for _ in 0..rounds {
                 assert_eq!(wait_for(&a, Waitable::Service(&service), Some(A_DAY)), Outcome::Ready);
-                let mut body = Vec::new();
-                let taken = service.take(&mut |incoming| {
-                    body = bytes(incoming);
-                    Ok(())
-                });
-                let info = taken.expect("taking works").expect("a request");
+                let (body, info) = services::request(&service).expect("a request");
                 service.respond(info.client, info.sequence, &Bytes(body)).expect("responding works");
             }
         });
