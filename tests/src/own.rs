@@ -1,8 +1,7 @@
 //! Gives a test program a domain of its own, with small helpers for its processes.
 
 use shoal_rmw::{
-    Context, ContextOptions, Discovery, Encapsulation, History, Incoming, Node, Outgoing, Qos, Result,
-    CDR_LITTLE_ENDIAN,
+    Context, ContextOptions, Discovery, Encapsulation, Incoming, Node, Outgoing, Result, CDR_LITTLE_ENDIAN,
 };
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -65,11 +64,6 @@ pub fn ended(result: Result<bool>, who: &str) -> i32 {
 }
 
 const FAILED: i32 = 3;
-
-/// A reliable profile with KEEP_ALL.
-pub fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 /// A message that contains a number.
 pub struct Number(pub u64);

@@ -1,6 +1,6 @@
 //! Messages whose bytes are all determined by their sender and number, so that a reader can check each byte.
 
-use shoal_rmw::{Encapsulation, Incoming, Outgoing, Result, TypeHash, TypeInfo, CDR_LITTLE_ENDIAN};
+use shoal_rmw::{Encapsulation, Outgoing, Result, CDR_LITTLE_ENDIAN};
 
 /// The size of the shortest message, which holds only the sender's ID, the message number and the length.
 pub const MIN_MESSAGE_BYTES: usize = 24;
@@ -15,22 +15,6 @@ pub struct Mark {
     pub life: u64,
     /// Counts the sender's messages from 1.
     pub number: u64,
-}
-
-/// The type of messages of any length.
-pub fn bytes_type() -> TypeInfo {
-    TypeInfo {
-        name: "test/msg/Bytes".into(),
-        hash: TypeHash { version: 1, value: [7; 32] },
-        fixed_size: None,
-        loanable_size: None,
-    }
-}
-
-/// A type for messages of one size. They can be loaned.
-pub fn fixed_type(size: usize) -> TypeInfo {
-    let name = format!("test/msg/Fixed{size}");
-    TypeInfo { name, hash: TypeHash { version: 1, value: [9; 32] }, fixed_size: Some(size), loanable_size: Some(size) }
 }
 
 /// SplitMix64: every bit of the result depends on every bit of the input.
@@ -85,11 +69,6 @@ impl Outgoing for Message {
         out.copy_from_slice(&self.0);
         Ok(self.0.len())
     }
-}
-
-/// Copies a message that is being taken.
-pub fn copied(incoming: Incoming) -> Vec<u8> {
-    incoming.body.to_vec()
 }
 
 #[cfg(test)]

@@ -3,12 +3,14 @@
 
 use super::board::{Fault, ITEMS, STREAMS};
 use super::sequence::Sequence;
-use super::talk::{deep, deep_latched, keep_all, streams, Talker, PATIENCE};
-use crate::payload::{fixed_type, mix, Mark};
+use super::talk::{deep, deep_latched, streams, Talker, PATIENCE};
+use crate::payload::{mix, Mark};
 use shoal_rmw::{
     graph, Client, Context, ErrorKind, EventKind, Gid, Node, Outcome, Publisher, Qos, Subscription,
     SubscriptionOptions, Waitable,
 };
+use shoal_test_fixtures::loans::fixed;
+use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::slowed;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
@@ -80,7 +82,7 @@ fn talker(t: Talker, me: usize) {
 /// Creates a publisher. On "/large" its type can be loaned.
 fn stream_publisher(t: &Talker, node: &Arc<Node>, topic: &str, qos: Qos) -> Arc<Publisher> {
     match topic {
-        "/large" => t.ok("create a publisher", Publisher::new(node, topic, fixed_type(LARGE), qos)),
+        "/large" => t.ok("create a publisher", Publisher::new(node, topic, fixed(LARGE), qos)),
         _ => t.publisher(node, topic, qos),
     }
 }
@@ -90,7 +92,7 @@ pub fn stream_subscription(t: &Talker, node: &Arc<Node>, topic: &str, qos: Qos) 
     let options = SubscriptionOptions::default();
     match topic {
         "/large" | "/v/lent" => {
-            t.ok("create a subscription", Subscription::new(node, topic, fixed_type(LARGE), qos, options))
+            t.ok("create a subscription", Subscription::new(node, topic, fixed(LARGE), qos, options))
         }
         _ => t.subscription(node, topic, qos),
     }

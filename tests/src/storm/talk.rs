@@ -1,11 +1,13 @@
 //! Calls the middleware for the processes of a storm. Each failure counts as a fault.
 
 use super::board::{Board, Fault, ITEMS};
-use crate::payload::{bytes_type, copied, Mark, Message};
+use crate::payload::{Mark, Message};
 use shoal_rmw::{
-    wait, Client, Context, ContextOptions, Discovery, Durability, ErrorKind, History, Node, Outcome, Publisher, Qos,
-    Service, ServiceInfo, Subscription, SubscriptionOptions, Waitable,
+    wait, Client, Context, ContextOptions, Discovery, Durability, ErrorKind, Node, Outcome, Publisher, Qos, Service,
+    ServiceInfo, Subscription, SubscriptionOptions, Waitable,
 };
+use shoal_test_fixtures::queues::keep_all;
+use shoal_test_fixtures::{bytes, bytes_type};
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,11 +27,6 @@ pub fn streams() -> [(&'static str, Qos); super::board::STREAMS] {
         ("/large", flow),
         ("/all", keep_all()),
     ]
-}
-
-/// A profile with which nothing may be lost.
-pub fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
 }
 
 /// A profile whose history has room for the samples of all victims.
@@ -106,7 +103,7 @@ impl Talker {
     pub fn take(&self, subscription: &Subscription) -> Option<Mark> {
         let mut body = Vec::new();
         let taken = subscription.take(&mut |incoming| {
-            body = copied(incoming);
+            body = bytes(incoming);
             Ok(())
         });
         self.ok("take", taken).and_then(|_| self.mark(&body))
@@ -116,7 +113,7 @@ impl Talker {
     pub fn work(&self, worker: &Subscription) -> bool {
         let mut body = Vec::new();
         let claimed = worker.work_queue().claim(&mut |incoming| {
-            body = copied(incoming);
+            body = bytes(incoming);
             Ok(())
         });
         let Some((_, item)) = self.ok("claim", claimed) else { return false };
@@ -137,7 +134,7 @@ impl Talker {
     pub fn take_request(&self, service: &Service) -> Option<(Mark, ServiceInfo)> {
         let mut body = Vec::new();
         let taken = service.take(&mut |incoming| {
-            body = copied(incoming);
+            body = bytes(incoming);
             Ok(())
         });
         let info = self.ok("take a request", taken)?;
@@ -147,7 +144,7 @@ impl Talker {
     pub fn take_response(&self, client: &Client) -> Option<(Mark, ServiceInfo)> {
         let mut body = Vec::new();
         let taken = client.take(&mut |incoming| {
-            body = copied(incoming);
+            body = bytes(incoming);
             Ok(())
         });
         let info = self.ok("take a response", taken)?;

@@ -6,10 +6,12 @@ mod work;
 
 use super::board::{Board, Fault, Slot, SLOTS};
 use super::survivors::{stream_subscription, victims_service, ECHO, LARGE};
-use super::talk::{keep_all, Talker};
-use crate::payload::{fixed_type, mix, Mark, Message};
+use super::talk::Talker;
+use crate::payload::{mix, Mark, Message};
 use shoal_rmw::{EventKind, GuardCondition, Liveliness, Publisher, Qos, Waitable};
 use shoal_test_fixtures::frames::{read_ahead, Frame, MIB};
+use shoal_test_fixtures::loans::fixed;
+use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::{slowed, Rng};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering;
@@ -161,7 +163,7 @@ impl VictimProcess {
     fn lend(&self) {
         let (_context, node) = self.talk.start();
         let t = &self.talk;
-        let publisher = t.ok("create", Publisher::new(&node, "/v/lent", fixed_type(LARGE), Qos::default()));
+        let publisher = t.ok("create", Publisher::new(&node, "/v/lent", fixed(LARGE), Qos::default()));
         for _ in 0..64 {
             let at = t.ok("borrow", publisher.borrow_loan());
             if self.random() % 4 == 0 {

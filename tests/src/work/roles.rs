@@ -1,11 +1,13 @@
 //! The producer and the consumers. Each exits with 0 if its checks passed.
 
 use super::board::Board;
-use crate::own::{ended, join, keep_all, Number};
-use crate::payload::{bytes_type, mix};
+use crate::own::{ended, join, Number};
+use crate::payload::mix;
 use shoal_rmw::{
     wait_in, ErrorKind, InterruptMode, Outcome, Publisher, Result, Subscription, SubscriptionOptions, Waitable,
 };
+use shoal_test_fixtures::bytes_type;
+use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::slowed;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::{
-    wait_in, Durability, Gid, History, InterruptMode, LagBounds, Node, Publisher, Qos, Stream, Subscription,
-    SubscriptionBounds, SubscriptionOptions, Waitable, WhenBehind,
+    wait_in, Durability, Gid, InterruptMode, LagBounds, Node, Publisher, Qos, Stream, Subscription, SubscriptionBounds,
+    SubscriptionOptions, Waitable, WhenBehind,
 };
+use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::domain_root;
 
 use super::damage::Files;
@@ -16,10 +17,6 @@ use crate::input::Input;
 
 /// How many items and chunks can be in flight. A run sends fewer, so that no publish has to wait for room.
 const WINDOW: usize = 16;
-
-fn keep_all() -> Qos {
-    Qos { history: History::KeepAll, ..Qos::default() }
-}
 
 fn latched() -> Qos {
     Qos { depth: 5, durability: Durability::TransientLocal, ..Qos::default() }

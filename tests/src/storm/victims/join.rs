@@ -2,7 +2,7 @@
 
 use super::super::board::Fault;
 use super::super::survivors::{stream_subscription, ECHO};
-use super::super::talk::{deep_latched, join, keep_all, DOMAIN};
+use super::super::talk::{deep_latched, join, DOMAIN};
 use super::{lonely_domain, VictimProcess};
 use crate::payload::{Mark, Message};
 use crate::process;
@@ -11,6 +11,7 @@ use shoal_registry::{JoinOptions, Registry};
 use shoal_rmw::tools::StepState;
 use shoal_rmw::{Context, Node, Qos, Waitable};
 use shoal_shm::segment::Access;
+use shoal_test_fixtures::queues::keep_all;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,6 +6,7 @@ use super::super::survivors::{stream_subscription, LARGE};
 use super::super::talk::streams;
 use super::VictimProcess;
 use shoal_rmw::{Held, Incoming, Qos, Subscription, Waitable};
+use shoal_test_fixtures::bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ impl VictimProcess {
         let mut held: Vec<(*const u8, Vec<u8>)> = Vec::new();
         for _ in 0..300 {
             self.talk.wait(&context, &[Waitable::Subscription(&reader)], Duration::from_millis(50));
-            let copy = &mut |incoming: Incoming| Ok(words(&crate::payload::copied(incoming)));
+            let copy = &mut |incoming: Incoming| Ok(words(&bytes(incoming)));
             while let Some((at, _)) = self.talk.ok("take a loan", reader.take_loan(true, copy)) {
                 let now = peek(at);
                 self.talk.mark(&now);
@@ -72,7 +73,7 @@ impl VictimProcess {
             for _ in 0..15 {
                 self.talk.wait(&context, &[Waitable::Subscription(&reader)], Duration::from_millis(50));
                 let mut holder = |incoming: Incoming, hold: Option<Held>| {
-                    let now = crate::payload::copied(incoming);
+                    let now = bytes(incoming);
                     self.talk.mark(&now);
                     held.extend(hold.map(|hold| (hold, now)));
                     Ok(())
@@ -90,7 +91,7 @@ impl VictimProcess {
     }
 
     fn let_go(&self, (hold, then): (Held, Vec<u8>)) {
-        if crate::payload::copied(hold.message()) != then {
+        if bytes(hold.message()) != then {
             self.board.fault(Fault::Corrupt, "a message changed while it was held");
         }
         drop(hold);
@@ -110,7 +111,7 @@ struct Even;
 
 impl shoal_rmw::filter::SampleFilter for Even {
     fn accepts(&self, sample: Incoming) -> bool {
-        crate::payload::copied(sample).get(8).is_none_or(|low| low % 2 == 0)
+        bytes(sample).get(8).is_none_or(|low| low % 2 == 0)
     }
 }
 

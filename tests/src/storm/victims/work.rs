@@ -3,10 +3,11 @@
 use super::super::board::Fault;
 use super::super::sequence::Sequence;
 use super::super::survivors::QUEUE;
-use super::super::talk::{keep_all, PATIENCE};
+use super::super::talk::PATIENCE;
 use super::VictimProcess;
 use crate::payload::{Mark, Message, MIN_MESSAGE_BYTES};
 use shoal_rmw::{Offered, Stream, Waitable};
+use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::slowed;
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -5,8 +5,9 @@ use shoal_bags::{
     repair, validate, End, Event, McapFollower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
 };
 use shoal_rmw::{Outcome, Publisher, Qos, Result};
+use shoal_test_fixtures::bytes_type;
 use shoal_tests::own::{ended, join};
-use shoal_tests::payload::{bytes_type, Mark, Message};
+use shoal_tests::payload::{Mark, Message};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;

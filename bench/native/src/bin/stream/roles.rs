@@ -4,8 +4,9 @@
 use shoal_rmw::{
     wait_in, InterruptMode, Offered, Outcome, Publisher, Result, Stream, Subscription, SubscriptionOptions, Waitable,
 };
-use shoal_tests::own::{ended, join, keep_all};
-use shoal_tests::payload::bytes_type;
+use shoal_test_fixtures::bytes_type;
+use shoal_test_fixtures::queues::keep_all;
+use shoal_tests::own::{ended, join};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -5,8 +5,8 @@ use nix::unistd::Pid;
 use shoal_bench_harness::percentile::percentile;
 use shoal_bench_native::{exit_code, start};
 use shoal_rmw::{Node, Publisher, Qos, Result};
+use shoal_test_fixtures::bytes_type;
 use shoal_tests::own::ended;
-use shoal_tests::payload::bytes_type;
 use shoal_tests::process::signal;
 use std::sync::Arc;
 

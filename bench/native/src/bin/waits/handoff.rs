@@ -4,8 +4,8 @@
 use super::common::{profile, publisher, Child, Summary, TOPIC};
 use shoal_bench_harness::clock::{cpu, now};
 use shoal_rmw::{sleep_at_once, wait_in, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable};
+use shoal_test_fixtures::bytes_type;
 use shoal_tests::own::{join, Number};
-use shoal_tests::payload::bytes_type;
 use shoal_tests::process::shared;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;

@@ -13,8 +13,8 @@ use shoal_rmw::{
     wait_in, ArmError, Interrupt, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable,
 };
 use shoal_shm::futex;
+use shoal_test_fixtures::bytes_type;
 use shoal_tests::own::{join, Number};
-use shoal_tests::payload::bytes_type;
 use shoal_tests::process::{shared, signal};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicU32, AtomicU64};
