@@ -4,7 +4,7 @@ use crate::plan;
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
 use serde_json::Value;
-use shoal_rmw::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
+use shoal_test_fixtures::Bytes;
 use shoal_test_support::{listen, parameter, say, supervised, watchdog, Machine, Process, TempDir};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -186,23 +186,6 @@ impl Peer {
     /// Lets the peer end normally.
     pub fn finish(mut self) {
         self.0.finish();
-    }
-}
-
-pub struct Bytes(pub Vec<u8>);
-
-impl Outgoing for Bytes {
-    fn size(&self) -> shoal_rmw::Result<usize> {
-        Ok(self.0.len())
-    }
-
-    fn encapsulation(&self) -> Encapsulation {
-        CDR_LITTLE_ENDIAN
-    }
-
-    fn write(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
-        out.copy_from_slice(&self.0);
-        Ok(self.0.len())
     }
 }
 

@@ -4,12 +4,12 @@
 //! The roles `talker`, `listener` and `detector` are short for the plans that most tests need. With `clock_ns=`
 //! after its name, a peer has a simulated clock that begins at that time.
 
-use crate::peer::Bytes;
 use shoal_rmw::{
     Client, Context, ContextOptions, Discovery, Durability, History, Node, Publisher, Qos, Reliability, Service,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo,
 };
 use shoal_test_fixtures::clock;
+use shoal_test_fixtures::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 

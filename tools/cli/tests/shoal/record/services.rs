@@ -5,30 +5,11 @@ use super::robot::{files, publish, Robot};
 use super::written::{self, Mode};
 use shoal_message::msg::parse_definition;
 use shoal_message::CdrCursor;
-use shoal_rmw::{
-    graph, Client, Encapsulation, Kind, Outgoing, Qos, Subscription, SubscriptionOptions, TypeInfo, CDR_LITTLE_ENDIAN,
-};
+use shoal_rmw::{graph, Client, Kind, Qos, Subscription, SubscriptionOptions, TypeInfo};
+use shoal_test_fixtures::Bytes;
 use shoal_test_support::until;
 
 const HOUR: u64 = 3_600_000_000_000;
-
-/// The body of a request.
-struct Body<'a>(&'a [u8]);
-
-impl Outgoing for Body<'_> {
-    fn size(&self) -> shoal_rmw::Result<usize> {
-        Ok(self.0.len())
-    }
-
-    fn encapsulation(&self) -> Encapsulation {
-        CDR_LITTLE_ENDIAN
-    }
-
-    fn write(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
-        out.copy_from_slice(self.0);
-        Ok(out.len())
-    }
-}
 
 /// Calls a service, which has to have this type of `rosbag2_interfaces`. Returns the body of the response.
 pub fn call(robot: &Robot, name: &str, short_type: &str, request: &[u8]) -> Vec<u8> {
@@ -37,7 +18,7 @@ pub fn call(robot: &Robot, name: &str, short_type: &str, request: &[u8]) -> Vec<
     let (type_name, hash) = (format!("rosbag2_interfaces/srv/{short_type}"), servers()[0].type_hash);
     let ty = TypeInfo { name: type_name, hash, fixed_size: None, loanable_size: None };
     let (client, mut response) = (Client::new(&robot.node, name, ty, Qos::default()).expect("a client"), Vec::new());
-    client.send(&Body(request)).expect("it is sent");
+    client.send(&Bytes(request.to_vec())).expect("it is sent");
     until("the response", || client.take_serialized(&mut response).expect("it can be taken").is_some());
     response.split_off(4)
 }
