@@ -23,13 +23,26 @@ pub struct Refusal {
     /// The certificate name of the only peer to which the refusal applies. `None`: it applies to all peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
+    /// The refused direction, `in` or `out`, if an `--allow` rule names only the other one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direction: Option<String>,
+}
+
+impl Refusal {
+    /// What is refused, as the text of a rule that would allow it.
+    pub fn as_rule(&self) -> String {
+        match &self.direction {
+            Some(direction) => format!("{},direction={direction}", self.name),
+            None => self.name.clone(),
+        }
+    }
 }
 
 impl std::fmt::Display for Refusal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let why = self.denied_by.as_ref().map_or("no --allow names it".into(), |rule| format!("--deny {rule}"));
         let peer = self.peer.as_ref().map(|peer| format!("for the peer {}, ", peer.escape_debug())).unwrap_or_default();
-        write!(f, "{peer}{} does not cross: {why}", self.name.escape_debug())
+        write!(f, "{peer}{} does not cross: {why}", self.as_rule().escape_debug())
     }
 }
 
@@ -119,20 +132,21 @@ impl Rules {
             Peer::Any => !rule.has_peer() || is_allow,
             Peer::Certified(certificate) => rule.is_about_peer(certificate).unwrap_or(true),
         };
-        let allows = |rule: &Rule| {
-            is_for_peer(rule, true) && rule.direction.is_none_or(|own| own == direction) && rule.covers(class, name)
-        };
+        let names = |rule: &Rule| is_for_peer(rule, true) && rule.covers(class, name);
+        let allows = |rule: &Rule| names(rule) && rule.direction.is_none_or(|own| own == direction);
         let mut allowed = self.allow.iter().filter(|rule| rule.is_of_nodes() == (class == Class::Node)).peekable();
-        let is_allowed = allowed.peek().is_none() || allowed.any(allows);
+        let is_allowed = allowed.peek().is_none() || allowed.clone().any(allows);
         let denied_by = self.deny.iter().find(|rule| is_for_peer(rule, false) && crossing.is_denied_by(rule));
         if denied_by.is_none() && is_allowed {
             return Ok(());
         }
+        let is_one_way = denied_by.is_none() && allowed.any(names);
+        let direction = is_one_way.then(|| if direction == Direction::In { "in" } else { "out" }.to_owned());
         // A rule for a whole action is reported once, and not for each of the action's five parts.
         let is_whole = |action: &&str| denied_by.is_none_or(|rule| rule.covers(Class::Action, action));
         let (class, name) = action_of(name).filter(is_whole).map_or((class, name), |action| (Class::Action, action));
         let name = format!("{}{name}", class.prefix());
-        Err(Refusal { name, denied_by: denied_by.map(Rule::to_string), peer: None })
+        Err(Refusal { name, denied_by: denied_by.map(Rule::to_string), peer: None, direction })
     }
 
     /// Whether a node crosses even if none of its endpoints does. With `--allow` it does not, so that discovery traffic
@@ -233,6 +247,14 @@ mod tests {
         assert_eq!(message("/arm/secret"), Err("node:/arm/secret does not cross: --deny node:/arm/secret".into()));
         assert_eq!(message("/talker"), Err("node:/talker does not cross: no --allow names it".into()));
         assert_eq!(topics(&rules).len(), 4);
+    }
+
+    #[test]
+    fn a_refusal_names_its_direction_if_the_other_one_is_allowed() {
+        let rules = rules(&["node:/arm,direction=out"], &[]);
+        let message = |name| rules.permit_node(name, In).map_err(|refusal| refusal.to_string());
+        assert_eq!(message("/arm"), Err("node:/arm,direction=in does not cross: no --allow names it".into()));
+        assert_eq!(message("/leg"), Err("node:/leg does not cross: no --allow names it".into()));
     }
 
     #[test]

@@ -57,7 +57,7 @@ fn by_rule(status: &Status, name: &str, nodes: &[String]) -> Option<Finding> {
     // Prefer a rule for all links over a rule for one peer.
     let refusal = refusals.iter().min_by_key(|refusal| refusal.peer.is_some())?;
     let bridge = status.name.escape_debug();
-    let what = refusal.name.escape_debug();
+    let what = refusal.as_rule().escape_debug().to_string();
     let crossing = if refusal.peer.is_some() {
         let alike = refusals.iter().filter(|other| other.denied_by == refusal.denied_by);
         let peers = alike.filter_map(|other| Some(other.peer.as_ref()?.escape_debug().to_string()));
