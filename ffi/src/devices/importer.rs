@@ -4,6 +4,10 @@
 //! forever if that process is stopped. The user's thread then abandons the worker and returns an error. Further imports
 //! from that publisher fail at once until the abandoned worker has exited. A publisher that imports its own buffers
 //! does so without a worker, if nothing can block the import.
+//!
+//! The source code of NVIDIA's back end has one lock for all imports of a process. So while one publisher is stopped,
+//! the subscriber's other GPU topics also reach the time limit, lose unread messages, and fall back to copies. A worker
+//! uses the default GPU, so nodes on a second GPU get copies unless `CUDA_VISIBLE_DEVICES` selects that GPU.
 
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;

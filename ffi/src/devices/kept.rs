@@ -3,6 +3,24 @@
 //! Such a sample has only descriptors of its buffers, so their memory must not be reused before the subscriptions have
 //! imported (mapped) it. ROS has no call that pins a buffer. The publisher therefore imports each buffer itself, as a
 //! subscription would, and stores the import here.
+//!
+//! The attachment of sample n has a number k, from [`kept_for`]. The publisher releases the buffers of sample n:
+//! - after it has committed sample n + k or a later one. A serialized or zero-copy publish releases no buffers;
+//! - at a publish with buffers on a device, if the readers with descriptors have read everything or are gone;
+//! - after the publisher's registry slot was freed. The process checks this when any of its publishers keeps a device
+//!   buffer for the first time, and when any of its publishers of device buffers is destroyed. It cannot check a
+//!   publisher whose context is gone;
+//! - when the process exits. Subscriptions cannot detect this release, so no thread may fill new buffers during the
+//!   exit.
+//!
+//! A back end may not notice that it has reused a buffer, so the subscription checks that the publisher still keeps the
+//! buffer. The subscription imports, fences, and loads the head. The publisher stores the head, fences, and releases.
+//! These are the fences of the ordering edge `ring.join`. So either the subscription finds the head at n + k or later
+//! and drops the buffer, or the back end finds the subscription's import before it reuses the memory.
+//!
+//! It is safe to release a buffer that was read, or whose publisher's slot was freed, because a take imports before it
+//! clears its bit in the unread mask. The ring's own memory relies on the same edges, `drain.cover` and `drain.finish`.
+//! So buffers add no ordering edge.
 
 use std::sync::Arc;
 

@@ -6,6 +6,10 @@
 //!
 //! The subscription's note lists its back ends and the results of its imports, and can request CPU copies. Publishers
 //! read the note to decide what to send.
+//!
+//! If a subscription sets a content filter at run time, its earlier samples may have no CPU copy. The crate `rmw` lets
+//! these samples pass the filter. The take then imports, copies and filters them, so a rejected sample uses up a
+//! reception sequence number.
 
 use std::sync::{Arc, Weak};
 

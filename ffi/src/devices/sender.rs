@@ -4,6 +4,16 @@
 //! for that kind of device), or a *copy* of the buffers' bytes. The subscriptions' notes say what they accept. The copy
 //! is omitted only if every reader gets descriptors and has imported from this publisher before. The publisher also
 //! imports the buffers itself, which keeps their memory from being reused while the sample is unread.
+//!
+//! A publish has these steps:
+//! 1. The publisher lists its readers. If the generation of the topic's readers has changed, it reads their notes. A
+//!    subscription changes that generation when it replaces its note. A reader without a note gets the copy.
+//! 2. It makes descriptors for each reader that can use them, and imports the buffers itself.
+//! 3. It decides on the copy. A sample that is kept for a late joiner, a recorder or a bridge always has the copy. If
+//!    the copy is only a precaution for a reader's first import, and copying fails, the sample is sent without it.
+//! 4. Just before the commit it checks the generation again. After a change, it returns to step 1.
+//!
+//! A reader that joins between step 4 and the commit counts a sample without a copy as lost.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};

@@ -4,6 +4,9 @@
 //! and after the array: as much as the other fields needed in the last message, and a margin. At the publish, the other
 //! fields are serialized right next to the array, so the message may start after the start of the loan. If there is not
 //! enough room, the message is copied once.
+//!
+//! If the array has elements of less than 64 bits, the message's 64-bit numbers may be unaligned just after the other
+//! fields have changed their length. A zero-copy take then copies them.
 
 use std::ops::Range;
 use std::ptr::NonNull;

@@ -4,6 +4,10 @@
 //! beyond the budget are dropped: their readers count the samples as lost. The newest data writer of every topic
 //! is kept first, then the second newest of every topic, and so on. So a topic with many ended processes does not
 //! displace the few of another topic.
+//!
+//! A reader's count of such losses is never too low for a local data writer. It may include samples that the reader's
+//! depth would have replaced. If dozens of data writers are dropped between two takes, it may also include samples that
+//! were taken. The budget does not apply to data writers that a node of release 0.2.0 or older reads.
 
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;

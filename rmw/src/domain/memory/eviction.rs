@@ -1,9 +1,22 @@
 //! Evicts blocks from any context of the domain, whether its process is running, idle, stopped or dead.
 //!
-//! Each context [offers](shoal_shm::offer) its large blocks. This module chooses among them: first the blocks that
-//! nobody will read, the longest unused first; then samples by their [`Rank`], and within a rank always the oldest
-//! sample of the longest queue. A queue is the samples of one [`Route`]: one sender and its addressees. Samples that
-//! QoS promises to deliver are never evicted.
+//! Each context [offers](shoal_shm::offer) its large blocks. This module evicts them in this order:
+//! 1. Blocks that nobody will read, including expired samples. The longest unused block goes first.
+//! 2. Expendable samples that have been unread for a second. A sample is expendable if each reader that wants it is
+//!    best effort, or has a depth that the whole file system could not hold.
+//! 3. The samples of a KEEP_LAST history that no reader waits for, except the newest.
+//! 4. Other unread samples.
+//! 5. What an ended publisher has left for a KEEP_ALL reader that does not ask for stream events.
+//!
+//! Steps 2 to 5 are the [`Rank`]s. Within a rank, the oldest sample of the longest queue goes first. A queue is the
+//! samples of one [`Route`]: one sender and its addressees. Samples that QoS promises to deliver are never evicted.
+//!
+//! A sender that has only reached its share evicts less: the expendable samples of longer queues, once they have been
+//! unread for a second or their publisher has ended, and their older history if it would lose a sample of a higher
+//! rank itself.
+//!
+//! Of a live publisher's samples below 32 KiB, others can evict only expired history, and a volatile publisher's
+//! samples of at least two pages beyond the first 64 KiB of a burst.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};

@@ -1,5 +1,20 @@
 //! Makes room in a full file system, at the least cost to readers. It frees, in this order: what dead processes and
 //! destroyed endpoints no longer need, blocks that nobody will read (also in other domains), and then unread samples.
+//!
+//! It cannot free:
+//! - Samples that a thread writes, reads or holds, even if that thread is stopped. A DDS bridge reads each latched
+//!   message once, also if nobody subscribes.
+//! - The blocks of a burst of samples below 8 KiB, after they were read. A publisher keeps up to 512 KiB of them.
+//! - Part of an expired history, until its publisher sends again: the ring, the samples of up to 4 KiB, and 512 KiB of
+//!   the other small samples.
+//! - Another publisher's history of small samples. Its own publisher only stops it from growing beyond its limit.
+//! - The memory of a killed process, while its reaper is stopped.
+//! - The ring of a destroyed publisher's unread history, while its process is stopped.
+//! - Small or unread samples of another running domain.
+//! - The memory of other users outside the `SHOAL_GROUP`, and of nodes on release 0.1.0.
+//!
+//! `rmw_init` takes memory only from ended processes. So it fails in a full file system if it still has to create or
+//! grow the registry.
 
 use std::time::Duration;
 
