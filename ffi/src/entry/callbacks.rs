@@ -1,4 +1,18 @@
 //! rmw/rmw.h: callbacks for new messages, requests and responses, which event-driven executors use instead of waits.
+//!
+//! A message is reported once. So if a node moves to another events executor while N reported messages are not yet
+//! taken, the node stays N messages behind, as on Fast DDS.
+//!
+//! These bugs of client libraries can show the plugin's functions in a backtrace. They occur on Fast DDS too:
+//! - rclcpp 28.1.21 destroys a subscription's callback without clearing it, which crashes an events executor while
+//!   messages arrive. Calling `clear_on_new_message_callback()` first avoids that.
+//! - rclcpp 28.1.21 frees the services of a lifecycle node while `EventsCBGExecutor` sets their callbacks. Calling
+//!   `remove_node` before the node is destroyed avoids that.
+//! - rclpy 10.0.10 clears a callback while it holds the interpreter's lock, which a running callback needs. So
+//!   `AsyncNode` hangs if it destroys a subscription while messages arrive.
+//! - rclcpp 28.1.21 identifies entities by their addresses, so `EventsExecutor` may never call one that replaces an old
+//!   one. To avoid that, clear the old entity's callback, destroy it, call `trigger_notify_guard_condition()`, and let
+//!   the executor run before creating the new one.
 
 use std::ffi::c_void;
 use std::sync::Arc;

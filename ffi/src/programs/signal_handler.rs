@@ -3,6 +3,9 @@
 //!
 //! The interrupted call may hold any lock, also that of `malloc`. A flag for each thread would slow every call down, so
 //! the exit handler walks the stack instead, and searches for a frame of the plugin below a signal frame.
+//!
+//! A call of the same thread that needs the interrupted publisher or subscription fails. As on DDS, the exit can still
+//! hang in a lock of rclcpp, or in a destructor that joins a thread which needs that entity.
 
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::{AtomicBool, Ordering};

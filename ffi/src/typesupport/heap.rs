@@ -6,6 +6,7 @@
 //!
 //! Allocating and freeing one larger block raises that threshold (see "dynamic mmap threshold" in mallopt(3)). Unlike a
 //! call of `mallopt`, this overrides no setting: glibc stops adjusting its thresholds once the user has set one.
+//! After `mlockall(MCL_FUTURE)`, the block causes page faults once.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Once;

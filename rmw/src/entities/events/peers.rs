@@ -1,6 +1,9 @@
 //! Events about peers: which peers match and which do not. Peers are the subscriptions of a publisher's topic, or the
 //! publishers of a subscription's topic. Each peer is counted once, when it is first seen in the graph. The cached
 //! number of matched peers ([`MatchCount`]) is here too, because each scan for events has to invalidate it.
+//!
+//! The events leave out a peer that has come and gone between two waits or takes, or before the endpoint had a handle
+//! for any of these events.
 
 use std::sync::Arc;
 
