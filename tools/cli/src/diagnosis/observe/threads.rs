@@ -1,5 +1,8 @@
 //! Polls the timelines of a domain: shared logs in which each thread records its waits, takes and sends. A thread has a
 //! lane there, which holds only its newest events. A run is a series of events without a gap.
+//!
+//! If a thread fills its lane between two polls, the commands see only a part of its work. A context has a fixed number
+//! of lanes, and its further threads record nothing.
 
 use super::snapshot::Snapshot;
 use crate::diagnosis::timing::{Starvation, ThreadLog, ThreadState};

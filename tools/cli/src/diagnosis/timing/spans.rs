@@ -9,6 +9,9 @@
 //! | rclcpp, several threads | at the trigger of the executor's guard condition; unseen in a reentrant group | 28.1 |
 //! | rclpy | at the second trigger of the guard condition that is triggered right after the take | 7.1 |
 //! | an events executor, or a loop with `spin_some` or with timers that are always due | unseen, at the latest at the next take or wait | 28.1 |
+//!
+//! Two cases give a wrong length. rclcpp's static executor runs a due timer after the subscriptions, so the timer
+//! counts as a part of the last callback. A callback that spins another executor is measured only up to that spin.
 
 use shoal_shm::timeline::{Event, Step};
 
