@@ -13,7 +13,7 @@ from .agent import NeverExecuted, profile
 
 def keyed_string(key: int, value: int) -> Any:
     """The key has 12 bytes, so no padding follows it. With padding, the key hash of the bridge differs from that of a
-    native publisher: see "Rare cases" in docs/reference/dds-bridge-semantics.md."""
+    native publisher: see "its key fields have padding" in docs/reference/log-messages.md."""
     return KeyedString(key=f"sensor {key:04}", value=str(value))
 
 

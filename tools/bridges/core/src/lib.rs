@@ -3,6 +3,9 @@
 //! A bridge connects a domain in shared memory with a network, and makes the nodes and endpoints of each side visible
 //! on the other side. In the domain, a proxy represents each remote node or endpoint.
 //!
+//! A proxy is marked as remote, and two remote endpoints never match. So a bridge sends no message back to the network,
+//! and a ring of bridges causes no loops. A *site* is a domain on one computer.
+//!
 //! Start at [`program`], which is the `main` function of a bridge. [`local`] has the proxies, and reads the messages of
 //! local publishers. [`view`] applies the user's rules, and [`status`] is what a bridge reports about itself.
 #![forbid(unsafe_code)]

@@ -2,6 +2,11 @@
 //!
 //! The transit time from the source timestamp to the arrival includes the unknown offset between the two clocks. The
 //! smallest transit time so far is assumed to belong to a message without delay.
+//!
+//! The first messages and the history of a publisher have no earlier message to be compared with, so a lifespan does
+//! not drop them. `max-age` compares their timestamps with this computer's wall clock, as DDS does. If the remote clock
+//! is ahead, the messages seem younger by that much. If it is behind by more than `max-age`, messages are dropped until
+//! their constant delay reveals the offset.
 
 use crate::time::Time;
 use std::time::Duration;

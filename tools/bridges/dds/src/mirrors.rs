@@ -1,4 +1,8 @@
 //! Creates and removes the mirrors on DDS, until they match the graph of the domain.
+//!
+//! On DDS, the endpoints of one topic and participant must all have the same type. An endpoint of another type stays
+//! off DDS until the others have left, which `shoal why` reports. If that endpoint is a latched publisher, its history
+//! reaches volatile readers too, once it appears on DDS.
 
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};

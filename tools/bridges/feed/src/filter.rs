@@ -2,6 +2,12 @@
 //!
 //! The sender filters each message when it is published, whether or not the link has room. It keeps a queue of sequence
 //! numbers for each filter, and for each key if the type has keys. A message has to cross while it is in a queue.
+//!
+//! A subscription writes its filter and a description of the type into a note in its domain. The subscription's bridge
+//! forwards the note, and the sender applies the filter to the serialized messages. So a bridge needs no type support.
+//!
+//! While an accepted message waits for the link, its publisher also keeps the rejected messages that follow, up to the
+//! limit for a subscription that is behind its filter. Beyond that limit, the accepted message counts as lost.
 
 use crate::frame::Id;
 use shoal_bridge_core::local::cursor::{Cursor, Limits};

@@ -10,6 +10,16 @@
 //!
 //! So any frame may be lost, and either bridge may be killed: the other one knows where the stream was.
 //!
+//! A restarted sender finds the messages in the publisher's backlog. After a restart of the receiver, the sender
+//! continues from the last receipt, and may repeat messages. Each message carries its number and its *origin*, which
+//! identifies the publisher's stream, so subscriptions skip the duplicates. But they may get the last end of day again,
+//! or a message that they have just counted as lost. If both bridges are killed, the sender's checkpoint has the
+//! position. Without a recent checkpoint, the feed starts as it would for a late joiner.
+//!
+//! A frame with impossible numbers can move the receiver's position too far ahead. The receiver then rejects the real
+//! entries (except in a work queue), until the sender sees that position in a receipt. The sender then starts over from
+//! the last good receipt under a new origin, which can repeat messages. Plausible wrong numbers cannot be detected.
+//!
 //! A frame is the attachment of a Zenoh sample, in the encoding of `postcard`. The payload has its messages.
 //! An [`Extension`] may follow the frame. Bridges that know no extensions ignore it, and send none.
 

@@ -5,6 +5,9 @@
 //! clock when the frame arrives. The remote clock is estimated as the best of these bounds, plus half a round trip.
 //! Messages are stamped with the estimate. So an error can make a message seem older than it is, but younger only by
 //! that half round trip. No wall clock is involved.
+//!
+//! On a link whose round trip exceeds twice `MAX_RETURN_DELAY`, a message counts as older than it is, by up to half the
+//! round trip. A message that expires for this reason counts as lost.
 
 use shoal_bridge_core::time::{least, Time};
 use std::time::Duration;

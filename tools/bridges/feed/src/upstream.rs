@@ -5,6 +5,9 @@
 //! - messages that the history lacks when the feed begins.
 //!
 //! Each frame carries a running count of each kind, until the receiver has confirmed such a frame.
+//!
+//! A late joiner with a smaller depth than the publisher may count messages that its depth would have left out anyway.
+//! The count is too high by at most that depth. A late joiner also counts lost history whose lifespan has ended since.
 
 use crate::frame::{HistoryLosses, UpstreamLosses};
 use shoal_bridge_core::local::stream::Stream;

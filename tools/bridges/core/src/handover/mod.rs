@@ -7,6 +7,17 @@
 //!
 //! [`MessageNames`] then gives both copies of a message the same origin and sequence number, and counts each loss once.
 //! `log` has that logic, and `logs` the file that the two bridges share.
+//!
+//! Two other designs would make a handover safer, but cost too much. Carrying each topic on both bridges all the time
+//! would double the traffic, and show each endpoint twice. Keeping the messages ready for DDS, without sending them,
+//! would make each publisher keep its whole depth in memory at all times. So a handover has these limits:
+//!
+//! - When a Zenoh bridge ends, no bridge reads the publishers for a moment, and each volatile publisher keeps only its
+//!   newest message in that time. Undelivered messages that DDS does not repeat count as lost only if Zenoh returns.
+//! - A subscription that joins while the Zenoh link is silent first gets the history that Zenoh has delivered, and then
+//!   the newer messages from DDS. Its lost event may lack the messages in between, and that of a best-effort
+//!   subscription may lack other losses of that time.
+//! - The sending Zenoh bridge counts each message that it has not carried as lost, even if DDS has delivered it.
 
 mod log;
 mod logs;

@@ -1,5 +1,18 @@
 //! One topic on its way out of the domain: the relays of its remote subscriptions, and the local publishers that match
 //! them. Each message is sent once, however many relays read it.
+//!
+//! A *relay* is the local reader that represents a remote subscription. It reads a publisher's ring without taking
+//! anything, and reports two sequence numbers in the publisher's table of acknowledgements:
+//!
+//! - what the remote subscription has *taken*. Flush, lag, credit and back-pressure depend on this number.
+//! - what has *arrived* on the remote computer. For a reliable subscription, the publisher keeps the messages after
+//!   this number as its *backlog*.
+//!
+//! So a bridge resends messages from the publisher's ring, which survives a crash of the bridge. But while the bridge
+//! is dead, a publisher keeps no volatile messages for a remote subscription that appeared after the publisher's last
+//! message. Those messages count as lost.
+//!
+//! Relays use a reader's marks, hazards and tables, and so add no memory-order edge.
 
 use super::stream::Ring;
 use crate::losses::Losses;

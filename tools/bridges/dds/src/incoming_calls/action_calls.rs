@@ -6,6 +6,9 @@
 //!
 //! DDS does not resend a request to a restarted bridge, or after the lease of a participant has expired. But a client
 //! numbers its requests, so the bridge sees from the gaps which ones it has missed, and answers those too.
+//!
+//! With TCP, encryption or Fast DDS's shared memory, the bridge sees a gap only at the client's next request of the
+//! same kind.
 
 use crate::entity::{Guid, RequestId, REMATCH_DELAY};
 use crate::payload::CycloneHeader;

@@ -4,6 +4,10 @@
 //! it has already taken, but would count the same loss twice. So a resent message counts only for the subscriptions
 //! that joined after it was first sent ([`Affected::JoinedAfter`]). A proxy can store only one such time, so a message
 //! that is sent for the first time counts for all subscriptions wherever that is correct.
+//!
+//! So the counts can be wrong if a history exceeds a quota and several subscriptions join together. With three such
+//! subscriptions, each may count a lost message three times. A subscription whose node has not spun before the next
+//! subscription joins may not count the message at all.
 
 use super::primary_readers::AcceptedCopy;
 use shoal_bridge_core::local::publisher::Affected;

@@ -8,6 +8,8 @@
 //! Each subscription has its own DDS reader, so [`Proxy::receive`] gets each message several times. [`PrimaryReaders`]
 //! picks the copy to publish. A *live* copy is for all subscriptions, any other only for latched ones. [`Incarnation`]
 //! detects a restarted writer, and [`LossAttribution`] decides which subscriptions count a loss.
+//!
+//! A subscription with bounds that rejoins may get only the newest message of the history, and logs that.
 
 use super::forwarded::{depth_for, ForwardedHistory, MAX_DEPTH};
 use super::incarnation::Incarnation;

@@ -4,6 +4,9 @@
 //! once, and DDS retransmits it until the service has it. So it is executed at most once. If a DDS lease expires or the
 //! bridge restarts meanwhile, the call's [`Recovery`] decides: repeat it, report a goal as accepted, or give up.
 //!
+//! A local client may be destroyed before the bridge has read its request. With `--forward` or a `node:` rule, that
+//! request may reach only local services.
+//!
 //! Start at [`OutgoingCalls::send_requests`]. The mirrors themselves are in [`callers`].
 
 pub(crate) mod callers;

@@ -1,4 +1,8 @@
 //! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
+//!
+//! If a new publisher with the same QoS continues the old publisher's journal in that time, it reuses the writer, so no
+//! reader gets a message twice. Where the bridge sees no acknowledgements, it may not notice that a reader has left
+//! without the last messages.
 
 use super::mirror::{Mirror, TopicState};
 use super::relays::is_latched;

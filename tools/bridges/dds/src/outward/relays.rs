@@ -7,6 +7,9 @@
 //!   history only to the readers that ask for it. Written later, it would reach all readers as new messages.
 //! - Another publisher has one for a while when its writer has matched a reader. That reader already expects messages,
 //!   but gets its proxy only after its node was announced.
+//!
+//! A new latched reader can thus get a history before the bridge has read the DDS graph, which takes up to a second in
+//! a large network. The reader misses the messages of a publisher that starts and ends before the graph is read.
 
 use crate::entity::Guid;
 use shoal_bridge_core::endpoint::Endpoint;

@@ -1,5 +1,5 @@
-//! How much later than a short message a long one may arrive after it was replaced, as
-//! `docs/reference/zenoh-bridge-semantics.md` states it.
+//! How much later than a short message a long one may arrive after it was replaced, as the comment of
+//! `BASE_DELAY` in `window.rs` states it.
 //!
 //! A receiver cannot tell a short outage from a slow link. So a frame (a protocol message) may take a second more for
 //! each 50 kB in flight. Each frame that the receiver has rejected as late doubles that, and each receipt that comes

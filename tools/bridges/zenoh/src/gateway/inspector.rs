@@ -1,5 +1,9 @@
 //! Checks each Zenoh message of one link against the quotas and the allow and deny rules. What passes becomes packets
 //! for the send queue, each marked with its priority and with whether it may be dropped or sent over UDP.
+//!
+//! A hub (a bridge through which other computers connect) drops a message that exceeds the `message` quota together
+//! with the short messages in the same frame. A link can reach twice its `entities` quota if remote publishers offer
+//! messages before they are announced.
 
 use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
 use super::keys::Keys;

@@ -3,6 +3,8 @@
 //! The pieces are ordinary frames and fragments, which every Zenoh reads. Zenoh numbers the frames and fragments of
 //! each channel (a priority and a reliability), and the fragments of a message must have consecutive numbers. So each
 //! added piece shifts the numbers of all later batches of its channel.
+//!
+//! Splitting long messages in Zenoh, with a small `batch_size`, would double the CPU time on fast links.
 
 use super::batch::{Batch, Part};
 use zenoh_buffers::ZSlice;

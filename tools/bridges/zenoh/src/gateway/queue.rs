@@ -1,4 +1,7 @@
 //! The send queue of one link. It accepts every packet at once, and hands out higher priorities first.
+//!
+//! `rmw_zenoh_cpp` has no flow control, so the queue could grow without limit. The gateway therefore closes a link
+//! whose queue exceeds a size that depends on the `message` quota.
 
 use super::batch::{Batch, WHOLE_BATCH};
 use super::pieces::Splitter;

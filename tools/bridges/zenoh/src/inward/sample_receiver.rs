@@ -3,6 +3,10 @@
 //! Zenoh's threads publish into the domain themselves, so no message waits for the main loop. The history of a latched
 //! publisher has to be queried, and its live messages are held back until the replies have arrived. A watermark records
 //! the position reached in each publisher's messages, so that a later proxy counts no loss twice.
+//!
+//! Messages that a publisher sends while this bridge is dead count as lost when its next message arrives, but only if a
+//! watermark remembers an earlier message. A subscription that has joined meanwhile counts the gap too. A volatile
+//! subscription neither gets nor counts the missed messages that are still in a latched history.
 
 use super::order::{Next, ReorderBuffer};
 use super::watermarks::{stream_id, StreamId, Watermarks};

@@ -3,6 +3,10 @@
 //! A request must be executed at most once. So it is repeated only if it is idempotent, or if all services with its
 //! Zenoh key (`Call::group`) are behind bridges, which recognize duplicates. An action's `get_result` request is
 //! idempotent and may wait for hours, so the limits on failures and time do not apply to it.
+//!
+//! A request is sent only after the bridge has announced all endpoints that were created earlier on its computer,
+//! because the service may publish to one of them. The request of a client that exits at once crosses only once. Such a
+//! client may appear in the node `_unknown` for a while, and with a `node:` rule its requests might not cross.
 
 use super::attempts::{Attempts, QueryNumber};
 use super::query::{self, warn_of_no_response};

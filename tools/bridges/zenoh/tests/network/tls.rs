@@ -28,7 +28,7 @@ impl Fleet {
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     }
 
-    /// Makes `NAME.pem` and `NAME.key` as `docs/deploy/bridge-security.md` says.
+    /// Makes `NAME.pem` and `NAME.key` as `docs/deploy/other-computers.md` says.
     fn certify(&self, name: &str, more: &str) {
         self.run(&format!(
             "openssl req -x509 -newkey ed25519 -nodes -subj /CN={name} -keyout {name}.key -out {name}.pem {more}"

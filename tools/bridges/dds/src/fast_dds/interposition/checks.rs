@@ -1,4 +1,8 @@
 //! Finds out which of the bridge's guarantees do not hold, because of the user's settings or the installed Fast DDS.
+//!
+//! With Fast DDS's shared memory, nothing reaches a node on another computer that had the same addresses as this
+//! computer when the node started. And a node on an older Fast DDS, such as 2.9, may abort in `boost::interprocess` if
+//! it shares `/dev/shm` with the bridge. Plain Fast DDS has both problems too.
 
 use super::sockets::{self, RECEIVE_BUFFER};
 use crate::environment::fast_dds_settings;
