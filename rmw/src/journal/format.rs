@@ -1,4 +1,39 @@
-//! The binary format of a journal's files. `docs/internals/journal-protocol.md` describes it in tables.
+//! The binary format of a journal's files.
+//!
+//! Journal files are stored in `<folder>/shoal-<uid>/<domain>/`, or in `shoal-g<gid>` with `SHOAL_GROUP`. They have the
+//! owners and modes of the files in shared memory, if the file system supports owners and modes. A file is named
+//! `<topic>.<journal>.<number of its first message>.journal`, with `.` for each inner `/` of the topic. A long topic
+//! name may not fit into the file name, so readers take the topic from the header. All numbers are little-endian. Later
+//! versions of shoal must read these files: `rmw/tests/journal/samples` has a file of each version.
+//!
+//! | offset | bytes | header |
+//! |---|---|---|
+//! | 0 | 8 | `SHOALJNL` |
+//! | 8 | 4, 4 | version, 1; length of the header, a multiple of 8 |
+//! | 16 | 8, 8 | identity of the journal; number of the first message |
+//! | 32 | 16 | the machine's `boot_id` when the file was made |
+//! | 48 | 8, 8 | when it was made: ns of CLOCK_MONOTONIC; ns since 1970 |
+//! | 64 | 8 | `journal-age` in ns; 0: no bound |
+//! | 72 | 32, 1 | type hash, and its version |
+//! | 105 | 1 | 1: the publisher is reliable |
+//! | 106 | 2, 2, 2 | length of the topic name; length of the type name; 0 |
+//! | 112 | | both names, then zeros |
+//! | the last 4 | 4 | CRC-32 of the header up to here |
+//!
+//! Each record starts at a multiple of 8:
+//!
+//! | offset | bytes | record |
+//! |---|---|---|
+//! | 0 | 4, 4 | length of the body; its encapsulation header |
+//! | 8 | 8 | number of the message |
+//! | 16 | 8, 8 | when it was published: ns since 1970; ns of CLOCK_MONOTONIC |
+//! | 32 | 4 | CRC-32 of the body |
+//! | 36 | 4 | CRC-32 of the preceding 36 bytes, the identity of the journal and the record's offset in the file |
+//! | 40 | | the body, as it is stored in shared memory |
+//!
+//! If a body is damaged, only that message is lost. After a damaged record header, the reader searches for the next
+//! valid header. Because the checksum includes the offset, the reader cannot mistake journal data inside a message for
+//! a record.
 
 use crc32fast::Hasher;
 use shoal_registry::TypeHash;

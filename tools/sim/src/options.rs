@@ -36,7 +36,7 @@ pub struct Options {
     #[arg(long, conflicts_with_all = ["debug", "trace", "timeline"])]
     pub(crate) check: bool,
     /// Start a node or a program late, such as listener=1.1s, or delay one of its actions, such as
-    /// listener:take:/scan#3=50ms. The page "Simulation semantics" lists the actions. Can be repeated
+    /// listener:take:/scan#3=50ms. The page "Simulation" lists the actions. Can be repeated
     #[arg(long, value_name = "WHAT=TIME", value_parser = delay)]
     pub(crate) delay: Vec<Delay>,
     /// Let the other threads run first when a thread reaches an action or a line of Python, such as

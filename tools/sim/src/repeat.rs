@@ -1,4 +1,18 @@
 //! Runs a command again, and reports what has differed: for `--check`, and before a failure is reported.
+//!
+//! The following sources of differences cause no warning. `--check` finds them only if they differ between its two
+//! runs:
+//!
+//! - PIDs, port numbers that the kernel chooses, inode numbers, file times, `getrusage` and `times`;
+//! - files that something else changes, among them most of `/proc` and `/sys`, and Python's cache of compiled modules;
+//! - a GPU or another device that is used only through `ioctl`;
+//! - datagrams that an unconnected socket gets from the outside by `readv`, and an outside peer that stays silent while
+//!   the run listens for it;
+//! - addresses from `malloc`, from a program's own allocator or from a sanitizer, Python's `id` and the hashes of
+//!   Python's bound methods, all of which change with environment variables and paths;
+//! - the CPU's random numbers;
+//! - the cycle counter, but only on arm64, in Go programs or under a sanitizer;
+//! - the CPU's instruction set: numpy, OpenBLAS and Mesa round differently with AVX-512, for example.
 
 use crate::error::{Context, Error};
 use crate::folders::{OUTPUT_FILE, TRACE_FILE};

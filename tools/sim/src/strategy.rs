@@ -10,6 +10,9 @@
 //!   thread with a higher priority is ready, and waits until those threads have nothing left to do.
 //! - Random switches make threads alternate. The switched thread waits in the same way.
 //! - A stall until the next sleeping thread wakes finds races with that thread. A stall anywhere provokes timeouts.
+//!
+//! No seed varies discovery, losses in transport, the order of single accesses to memory, the date, the number of CPUs
+//! or the order of a directory's entries.
 
 use crate::point::Hold;
 use crate::protocol::preemption::{mix, CERTAIN};

@@ -3,7 +3,17 @@
 //!
 //! The reader numbers the samples of a journaled source as the journal does. It tries the ring first, and then the
 //! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`).
-//! `docs/internals/journal-protocol.md` explains why the reader gets each number once.
+//!
+//! The *base* in the notice is the journal's last number before this publisher's first message. So message n of the
+//! journal is sample n - base in the publisher's ring. The reader's position in the journal only moves forward, and the
+//! publisher writes each message to disk before it commits the message to the ring. So no message is lost or repeated
+//! at the transition. After a change of publisher, the reader continues at its position in the journal.
+//!
+//! If the notice was removed or damaged before the reader read it, the reader warns once and gets only the messages
+//! that this publisher has in memory. The history of the journal's next publisher may then repeat messages.
+//!
+//! During a shortage, a `take` that has to open a file fails, and the messages stay unread. The reader retries by
+//! itself, and gets no message twice.
 
 use std::io;
 use std::path::{Path, PathBuf};

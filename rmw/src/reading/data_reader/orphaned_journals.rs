@@ -1,5 +1,7 @@
 //! Finding the orphaned journals: messages on disk whose publishers have all gone. A reader searches for them once,
 //! while it joins.
+//!
+//! The reader searches the folders that its own `SHOAL_CONFIG` or the topic's publishers name.
 
 use std::io;
 use std::path::Path;

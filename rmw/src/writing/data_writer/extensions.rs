@@ -1,7 +1,7 @@
 //! The calls that give a data writer a work queue, a journal or keys, and that send attachments.
 //!
 //! In a work queue, one consumer claims each item, and the data writer keeps the item until it is acknowledged.
-//! `docs/internals/journal-protocol.md` explains journals, and [`KeyTable`] has the newest samples of each key.
+//! The module `journal` explains journals, and [`KeyTable`] has the newest samples of each key.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,6 +4,12 @@
 //! replaced by then, and need not be read. Any file or index may be skipped, because counting too few messages only
 //! makes the player read more. Files of `shoal record` ("own" files) begin with repeated copies of all latched
 //! messages.
+//!
+//! In these cases the player has to read more of the bag, and starts more slowly:
+//!
+//! - A file is SQLite, has no index, or is compressed as a whole.
+//! - The bag has episodes, or was recorded by shoal 0.4 or older.
+//! - A latched topic has keys or several publishers, or has a lifespan in a bag of shoal 0.5.0.
 
 use super::numbered::is_own;
 use super::outline::Outline;

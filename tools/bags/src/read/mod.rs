@@ -3,6 +3,13 @@
 //! Start at `bag`, which finds the files that belong to a path, and at `merge`, which returns the messages of all files
 //! in the order of time. `store` opens a file of any format, and `mcap_file`, `sqlite` and `journal` read it. `listing`
 //! applies what a user has changed in `metadata.yaml`.
+//!
+//! A message, or a compressed MCAP chunk, can have up to 1 GB. `tail` also refuses an uncompressed chunk of that size.
+//! The player refuses such a bag before it publishes anything. Only in the compression modes of `ros2 bag` may it find
+//! such a message later, and then reports it as damage. The player cannot detect changed bytes in uncompressed chunks
+//! over 256 MB.
+//!
+//! In a folder, a decompressed copy is read in place of its compressed file, unless only the copy is truncated.
 
 pub(crate) mod bag;
 mod batch;

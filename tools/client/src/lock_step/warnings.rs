@@ -1,4 +1,7 @@
 //! Warnings that the result of a lock-step run may be wrong, or may differ from that of the next run.
+//!
+//! The player does not notice a wall timer that each message resets. Nor does it notice a sleep in a loop around
+//! `spin_some`, or a sleep in a process with only one waiting thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -9,6 +9,9 @@
 //!
 //! A ticket depends only on the seed, the location and the count. So a hit without a hold has no effect on the run, and
 //! the list of holds is enough to repeat the run.
+//!
+//! The plugin's own code has preemption points too, and its clock readings and system calls take virtual time. So the
+//! same seed gives a different run with another build of rmw_shoal.
 
 use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 

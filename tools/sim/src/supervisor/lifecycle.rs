@@ -1,4 +1,6 @@
 //! Serves the calls with which threads, processes and programs start and end: `clone`, `execve` and `exit`.
+//!
+//! A process that dies of a signal is not reported as a crash if its parent ignores SIGCHLD, or is a static program.
 
 use super::members::{Control, ThreadState};
 use super::nodes::ProcessInfo;

@@ -2,6 +2,9 @@
 //!
 //! Nearly every failure has the status 1, so the output has to decide: the first failed test, error and crash. `digest`
 //! finds such lines. This file drops those that a passing run prints too, and compares the rest.
+//!
+//! After a hang, the test that was running counts as failed. pytest names that test only with `-v`. With `-q`, all
+//! hangs count as the same failure.
 
 mod digest;
 
