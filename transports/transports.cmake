@@ -1,6 +1,7 @@
 # The plugins `shoal` of image_transport and point_cloud_transport, each where its package is installed.
 #
 # package.xml cannot name these packages: they depend on rmw_implementation, which depends on every RMW.
+# -DCMAKE_DISABLE_FIND_PACKAGE_image_transport=ON leaves a plugin out.
 
 # Finding these packages also finds the selected RMW, and rmw_shoal is not installed yet. The choice does not affect the
 # plugins. ROS 2 copies it from the environment into the cache.

@@ -2,6 +2,51 @@
 //!
 //! The rclpy cases are those of the old release, because both plugins have to keep its promises. Their processes use
 //! the two plugins in turn (tests/c/two_plugins.c).
+//!
+//! # Smaller differences of older releases
+//!
+//! docs/deploy/upgrading.md has the differences that most users meet. Each list below also applies to older releases.
+//!
+//! 0.4.0:
+//!
+//! - Its lock-step player waits for a newer node that has shut down, until that node is destroyed.
+//! - Its images are not read ahead.
+//! - Its Zenoh bridge does not use UDP to recover from a dropout, even if it only relays between newer bridges. It
+//!   switches to a second connection only after `--link-timeout`.
+//!
+//! 0.3.0:
+//!
+//! - `shoal` shows no count of the responses that the node has taken.
+//! - The black box saves no bag if the node fails after its shutdown, and may mistake an exit with status 0 for a
+//!   failure.
+//! - The node may free the last messages of a best-effort publisher that has ended. A newer node's subscription with
+//!   `SystemDefaultsQoS` does not count that loss.
+//! - A topic that moves between a Zenoh bridge and a DDS bridge can lose more messages, and its latched messages
+//!   arrive again.
+//!
+//! 0.2.0:
+//!
+//! - With a content filter, its endpoints keep four times the depth, and at least 64 messages.
+//! - Its nodes do not report an exit with status 0, and its black box ignores such reports. So a script that ends
+//!   without a shutdown may make the black box save a bag.
+//! - It does not know the early copies that the DDS bridge makes for best-effort subscriptions. These subscriptions
+//!   wait for retransmissions, and its `shoal record` and `shoal echo` get the copies as extra messages.
+//!
+//! 0.1.0:
+//!
+//! - When the node frees the memory of an ended publisher, no subscription counts that publisher's last messages.
+//!   Its subscriptions may count dropped history as lost, although it had expired.
+//! - It keeps no messages for `shoal record` and `shoal echo` if a publisher ends before they have subscribed. It may
+//!   also free what a newer process has left for them.
+//! - If the whole `SHOAL_DIR` is emptied while only such nodes run, even a newer node cannot warn. `shoal` still
+//!   reports the removal.
+//! - It does not report its threads, sleeps and wall timers in lock-step. The player prints a note, which is not among
+//!   the `warnings` of `--json`.
+//! - A new volatile subscription also gets the messages of a Zenoh bridge that were waiting for another subscription.
+//!
+//! 0.1.0 of 2026-12-25 (42232c2):
+//!
+//! - A recorder may miss the node's first messages.
 
 mod release;
 

@@ -89,7 +89,7 @@ def the_examples_that_spin_end_quietly_on_a_signal_between_two_waits(t: Trial) -
     plugin_only()
     environment = dict(os.environ, PYTHONPATH=os.pathsep.join([PACKAGE, os.environ.get("PYTHONPATH", "")]))
     for name in ("rclpy_talker", "rclpy_listener", "rclpy_detector", "lock_step/smoother", "sim/controller",
-                 "sim/planner"):
+                 "sim/planner", "tutorial/camera", "tutorial/detector"):
         for number in (signal.SIGTERM, signal.SIGINT):
             command = [sys.executable, "-c", SIGNALLED, f"{EXAMPLES}/{name}.py", str(number.value)]
             ended = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE)

@@ -1,4 +1,7 @@
 //! The source archive. It contains all crates, so it builds without a network.
+//!
+//! The ROS build farm needs such an archive. On Ubuntu 22.04 and 24.04, the rosdep key `cargo` in `package.xml`
+//! installs a cargo that is too old, so a release there has to add a newer one to its build dependencies.
 
 use crate::paths;
 use crate::paths::children;

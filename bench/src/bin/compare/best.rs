@@ -1,5 +1,5 @@
-//! The table and the plot of the README: the rows with rclcpp nodes, where each cell has the configuration in which
-//! its RMW did best.
+//! The table of the rows with rclcpp nodes, and the README's plot. Each cell has the configuration in which its RMW did
+//! best.
 
 use std::fmt::Write;
 

@@ -1,7 +1,7 @@
-"""Finds the differences between two runs of a program, and excuses those that "Differences from Fast DDS" lists.
+"""Finds the differences between two runs of a program, and excuses those that the manual lists.
 
-Each rule belongs to a row of that page. A rule describes both values, so that another fault in the same field is
-still reported."""
+Each rule belongs to a row of the table in SECTION of PAGE. A rule describes both values, so that another fault in the
+same field is still reported."""
 import dataclasses
 import functools
 from collections.abc import Callable
@@ -11,8 +11,8 @@ from . import model
 from .model import Habit, mismatches
 from .programs import Answer, Program, Step, filter_of
 
-PAGE = Path(__file__).resolve().parents[4] / "docs/reference/differences-from-fast-dds.md"
-SECTION = "## What a program sees"
+PAGE = Path(__file__).resolve().parents[4] / "docs/start/coming-from-dds.md"
+SECTION = "## Small differences from Fast DDS"
 
 #: This row has no rule, because other defaults change all that follows. Fast DDS gets the plugin's values instead.
 DEFAULTS_ROW = "system defaults are BEST_EFFORT for a subscription, TRANSIENT_LOCAL for a publisher, and depth 1"
