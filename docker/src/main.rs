@@ -1,5 +1,18 @@
 //! Tests nodes in containers that share one `/dev/shm`. This program runs in the containers, and also starts, pauses
 //! and kills them.
+//!
+//! `cargo xtask containers` runs 138 nodes in the ten containers of `compose.yaml`. They share a `/dev/shm` of 64 MB,
+//! Docker's default size, but have separate PID, IPC and network namespaces. One container has a read-only file system,
+//! two do not run as root, two are in another domain, and one fills `/dev/shm`. The publishers of the largest messages
+//! wait for slow readers, so that a busy machine does not fill `/dev/shm` by accident.
+//!
+//! `judge` has the rules for what each node has to receive. At the end no node may see a node that has exited, and the
+//! shared memory has to be empty.
+//!
+//! `second-host.yaml` adds two containers that are neither paused nor killed, each with a Zenoh bridge and one node.
+//! `gateway` shares `/dev/shm` with the ten containers, and `remote` has its own. The node in `remote` has to see the
+//! main domain's publishing nodes, and receive their latched messages and one topic from each of their containers. At
+//! the end the shared memory of `remote` has to be empty too.
 #![forbid(unsafe_code)]
 
 mod containers;

@@ -3,6 +3,14 @@
 //! Start with this file, which has the small differences. Humble differs in much more, so `humble.rs` and
 //! `since_jazzy.rs` implement the same functions twice. `identity.rs` checks that the plugin runs on the distribution
 //! that it was built for.
+//!
+//! # Using what only some distributions have
+//! 1. Add the name to `NOT_EVERYWHERE` in `ffi/build.rs`.
+//! 2. Use it under `cfg(ros_has = "…")` in this file, and say here what the other distributions do. To make a whole
+//!    file conditional, put the condition on its `mod` declaration. In C and C++, use `__has_include`.
+//! 3. If only Humble lacks the name, write the same function in both `since_jazzy.rs` and `humble.rs`, or declare a
+//!    name that Humble never uses in `missing.rs`. `.ci/full` does not compile for Humble, so build with a sourced
+//!    Humble (*unchecked*).
 
 #[cfg_attr(ros_has = "rosidl_type_hash_t", path = "distribution/since_jazzy.rs")]
 #[cfg_attr(not(ros_has = "rosidl_type_hash_t"), path = "distribution/humble.rs")]

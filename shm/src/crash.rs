@@ -11,6 +11,15 @@
 //! | `SHOAL_CRASH_ACTION` | `kill` (default), `stop` | what happens there |
 //!
 //! To crash a child process at every point, a test runs it with k = 1, 2, 3, … until the child ends by itself.
+//!
+//! # Adding a crash step
+//! 1. Write `crash_point!("area.what_has_landed")` right after the store that the step is named for.
+//! 2. Add it to a row of `docs/internals/crash-steps.md`, with what the survivors see and who cleans up.
+//! 3. Write a test that kills a process there, in `rmw/tests/crash_steps` or `registry/tests/registry/crash_steps.rs`,
+//!    and name the test in the row. `cargo test -p shoal-rmw --features crash-steps --test rmw crash_steps` runs the
+//!    tests in `rmw`.
+//! 4. Make one of the processes that `cargo xtask storm` kills (`tests/src/storm/victims.rs`) reach the step. Otherwise
+//!    the command prints "no victim was killed at".
 
 /// Marks a step of a protocol. The name says what the process has just done.
 #[macro_export]

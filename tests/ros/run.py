@@ -5,7 +5,21 @@ A case is a function with @case on it. The default suite is `cases`, and a suite
 `run.py SUITE --list` prints a line for each case: its name, its time limit, its cores, and its marks.
 The nodes run on the RMW that the environment selects (`cargo xtask env`).
 
-The last line has the verdict or the figures. Exit status: 0 it holds, 1 it does not, 77 this machine cannot show it."""
+The last line has the verdict or the figures. Exit status: 0 it holds, 1 it does not, 77 this machine cannot show it.
+
+    eval "$(cargo xtask env)"
+    python3 tests/ros/run.py smoke_the_plugin_answers_to_its_name
+    python3 tests/ros/run.py hosts --help    # the options of another suite
+
+`cargo xtask cases --only WORD` builds the plugin, and runs the cases with that word in their names.
+
+A case gets a `Trial` (support/case.py). It waits with `wait(...)` or `PATIENCE`, and repeats with `t.rounds(count)`,
+where `count` is the size of a long run. These variables change a run:
+- SHOAL_TEST_SCALE: a factor for the numbers of rounds. It is 0.1 by default, and 1 in a long run and in Rust tests.
+- SHOAL_TEST_SEED: the seed of a case's random numbers. A failure prints it.
+- SHOAL_TEST_LONG: if not empty, selects a long run, with full sizes, of the Rust tests and of the suites `cases`,
+  `combinations`, `hosts`, `releases` and `stops`.
+"""
 import argparse
 import importlib
 import os

@@ -2,6 +2,16 @@
 //!
 //! [`system`] runs them on a whole machine with 16 KiB pages, and [`user`] on a kernel without `futex_waitv`. Start
 //! reading at [`run`].
+//!
+//! The task is not part of `.ci/full`. It needs an x86-64 machine with Debian 12, Ubuntu 24.04 or newer, gcc, and
+//! `debian-archive-keyring`. It unpacks QEMU, the compilers and the kernel into `target/arm64`, which takes 3 GB. Some
+//! tests have time limits, so use a host that is not overloaded.
+//!
+//! The emulation does not show:
+//! - Weak memory ordering. QEMU runs the loads and stores on x86-64 cores, which reorder far less than arm64 cores. So
+//!   a missing fence can pass here. Only the loom models check the orderings.
+//! - The crate `ffi`, and nodes, because PyPI has no ROS 2 for arm64.
+//! - Speed, pages of 4 KiB or 64 KiB, and file systems other than tmpfs.
 
 mod selection;
 mod system;

@@ -1,6 +1,20 @@
 //! `cargo xtask combinations`: checks that every message arrives or is counted, in generated combinations of sources,
 //! readers, QoS and trouble (tests/ros/combine.py). With `--compare`, it runs generated programs on Fast DDS and on the
 //! plugin, and compares what they see.
+//!
+//! Faults hide where two features meet. Each loss has to be counted, and logged with a cause that is possible in its
+//! combination. The logs of a failure stay in `target/combinations`. In `tests/ros/combinations`, `model.py` derives
+//! what has to happen to each message. To add a feature, add a value to `CHOICES` in `choices.py`, and a class to
+//! `sources.py` or `readers.py`.
+//!
+//! # Comparison with Fast DDS
+//! ROS programs were written against Fast DDS, not against a specification. The comparison needs root and Jazzy. Its
+//! programs cover QoS, filters, events and the graph, but not services, loans, callbacks, large messages or killed
+//! processes.
+//!
+//! If a program finds a difference, fix the plugin, or add a row to the differences in `docs/start/coming-from-dds.md`
+//! and a rule to `listed.py` in `tests/ros/combinations/comparison`. To compare another call, add a verb to
+//! `interpreter.cpp` in that folder, and make `programs.py` generate the verb.
 
 use crate::built::{Built, Size};
 use crate::cases::{self, Suite};

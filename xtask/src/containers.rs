@@ -1,5 +1,10 @@
 //! `cargo xtask containers`: runs nodes in containers that share one `/dev/shm`, in bare namespaces and, if it is
 //! installed, in Docker.
+//!
+//! `docker/src/main.rs` describes the test. The task removes its own containers, images and volumes. The nodes' records
+//! stay in `target/containers`. The image's plugin is built outside of Docker, so the C library of the image has to be
+//! at least as new as that of this machine. `SHOAL_BRIDGE` names the bridge's program for the second host. The default
+//! is a release build, which takes minutes.
 
 mod docker;
 mod plan;

@@ -1,5 +1,10 @@
 //! The stage `desktop`: a stand-in for a stock Ubuntu desktop (tests/ros/deployment/desktop.py). In a run with this
 //! stage, the desktop's user runs the default tests.
+//!
+//! A test machine with root and a new kernel hides faults that users meet. The stand-in is a container on a
+//! copy-on-write view of the machine's own files. Its ordinary user has to skip some tests. These tests run again with
+//! user namespaces allowed, as on Ubuntu 22.04, and the tests that are still skipped then run as root.
+//! `cargo xtask test desktop cases` runs the stage `cases` on the stand-in.
 
 use crate::counts::{Counts, Skip};
 use crate::prefix::Prefix;

@@ -1,5 +1,7 @@
 //! `cargo xtask fuzz`: runs the targets of tests/fuzz. With a nightly compiler, libFuzzer guides them, with the address
 //! sanitizer. Without one, they run on random mutations.
+//!
+//! The default tests run each target briefly, also on the inputs that you save in `tests/fuzz/regressions/<target>`.
 
 use crate::paths;
 use crate::run::{self, at, Failure};

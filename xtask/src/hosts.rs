@@ -1,4 +1,19 @@
 //! `cargo xtask hosts`: scenes in which bridges connect several hosts (tests/ros/hosts.py).
+//!
+//! ```sh
+//! cargo xtask hosts                                  # all scenes at full size; needs root
+//! cargo xtask hosts --short --only killed,ring       # some of them, at small sizes
+//! cargo xtask hosts --only answers,discovery,speed --ros2 /opt/ros/jazzy/bin/ros2 \
+//!     --rmw /opt/ros/jazzy/lib/librmw_zenoh_cpp.so --router /opt/ros/jazzy/lib/rmw_zenoh_cpp/rmw_zenohd
+//! ```
+//!
+//! A host is a network namespace with its own `/dev/shm` and no route to the outside. Unless `-- --tuned` is given, a
+//! preloaded library imitates a stock Linux: default socket buffers, no BBR, and a kernel before 6.15. The task uses
+//! the Zenoh bridge in `SHOAL_BRIDGE`, or else a release build.
+//!
+//! The scenes are in `tests/ros/scenes`, where the docstrings state what has to hold. The scenes whose names begin with
+//! `dds` test the DDS bridge. `.ci/full` leaves out the hour-long `churn` and `dds-churn`, and the scenes that measure
+//! performance. After a change of a bridge, run the scenes that measure what you have changed.
 
 use crate::built::{Built, Size};
 use crate::cases::{self, Case, Suite};

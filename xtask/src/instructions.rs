@@ -15,7 +15,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-/// The workloads, and the most that one round of each may take on x86-64. docs/internals/performance.md has the counts.
+/// The workloads, and the most that one round of each may take on x86-64. A limit for instructions is about 1 to 5 %
+/// above the count with Rust 1.95.
 const LIMITS: [(&str, Cost); 9] = [
     ("64-bytes", Cost { instructions: 3_360, atomics: 22 }),
     ("700-bytes", Cost { instructions: 4_250, atomics: 26 }),

@@ -1,4 +1,11 @@
 //! `cargo xtask test`: chooses stages, builds them, and runs their tests.
+//!
+//! A run first prints what its stages install, and never retries a test. With `--strict`, a skip fails the run unless
+//! `.ci/allowed-skips.txt` lists it. On Humble, the Rust tests, the C programs and most cases are skipped.
+//!
+//! The tests use an optimized plugin, except in the stage `mixed` without `--long`. `shoal` and the DDS bridge are
+//! optimized in a run with the stage `packages` or `kilted`, or with `--long`. The Zenoh bridge is optimized with
+//! `--long`.
 
 use crate::built::{Built, Plan, Size};
 use crate::counts::Counts;

@@ -1,6 +1,10 @@
 //! The stage `vm`: boots Debian 12's own kernel with systemd under QEMU (tests/ros/deployment/vm.py). An ordinary user
 //! logs in, and runs the demo, the tutorial, `shoal doctor` and the cases of the black box. What goes wrong only here
 //! belongs into the stand-in of the stage `desktop`.
+//!
+//! That stand-in hides newer system calls, but cannot imitate how an older kernel behaves in the other system calls, or
+//! how Yama restricts `ptrace`. This stage tests both, with Linux 6.1 and Ubuntu's setting of Yama. The console output
+//! is in `target/vm/console.log`.
 
 use crate::built::Built;
 use crate::cases::{self, Suite};

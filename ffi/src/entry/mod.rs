@@ -2,6 +2,17 @@
 //!
 //! The `exports!` block at the top of a file names the Rust function behind each C function. To follow a
 //! message, start at `publish.rs` and `take.rs`.
+//!
+//! # Adding an `rmw_*` function
+//! 1. Add its header to `HEADERS` in `ffi/build.rs`, or to `NEWER_HEADERS` if only some distributions have it.
+//! 2. Write the function in the `exports!` block of a file in this folder. The macro checks the signature against the
+//!    header, catches panics and reports errors. If the file is new, add its `EXPORTS` here.
+//! 3. Add the function's name to the sorted `ffi/tests/exported_symbols.txt`. If only some distributions have the
+//!    function, add its header after the name.
+//! 4. If NULL is allowed, or no argument is a handle, say so in the lists of `ffi/tests/api/boundary.rs`.
+//! 5. Call it in a program of `tests/c/rmw`: once with success, and once for each error that its header documents.
+//! 6. Describe its behaviour in `docs/reference/ros-semantics.md`.
+//! 7. If the plugin always refuses it, add it with the reason to `ffi/src/entry/refusals.txt`.
 
 mod callbacks;
 mod client;

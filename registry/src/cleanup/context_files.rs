@@ -2,6 +2,11 @@
 //!
 //! Unlinking a file frees nothing while a sleeping or stopped reader still maps it. So the pages are released first,
 //! except those that a hazard protects. If readers still want some samples, the files stay and only single blocks go.
+//!
+//! If evicting the unread samples of live publishers would not make enough room, an evictor also empties the ended
+//! processes that have over 64 KiB of files. It skips a process whose CLOSED slots include a service or a reliable
+//! KEEP_ALL publisher. The evictor clears the process's ring descriptors, fences, and frees each segment that no hazard
+//! refers to. The slots stay CLOSED, so readers count the samples up to the head as lost.
 
 use crate::graph::entity::SlotId;
 use crate::memory::hazards::HazardScan;

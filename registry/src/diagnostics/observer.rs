@@ -3,6 +3,10 @@
 //!
 //! If the domain's directory shows no members, its files may have been removed while nodes still run. The observer then
 //! gets the open files from those survivors.
+//!
+//! An observer queries the contexts' lock bytes itself. So a killed process disappears from `shoal ls` at once, whether
+//! or not it has been reaped. An observer cannot announce a hazard. To read the start of a payload, it copies the
+//! bytes, and discards the copy if the ring's slot has changed meanwhile.
 
 use crate::diagnostics::version::Version;
 use crate::graph::snapshot::{Detail, Usage};

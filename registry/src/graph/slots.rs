@@ -3,6 +3,37 @@
 //! samples), DYING (peers are being notified), and FREE again.
 //!
 //! Closing and withdrawing have two halves, `begin_*` and `finish_*`, so that slots can share one search for peers.
+//!
+//! # Joining a topic
+//! 1. The reader claims a slot and makes it JOINING, which increments the generation of the topic's readers.
+//! 2. The reader fences. It then reads the head of every data writer of the topic, which determines where the reader
+//!    starts (`ring.join`).
+//! 3. The reader makes the slot LIVE.
+//!
+//! So a subscription that a publisher sees in the graph can read the next sample. Likewise, an available service can
+//! read the next request.
+//!
+//! A VOLATILE subscription starts at the head. A TRANSIENT_LOCAL subscription starts at the head minus its own depth or
+//! the publisher's, whichever is smaller. With keys, a content filter or a journal, it can start further back. A data
+//! writer that the reader finds later was created later, so the reader starts at that writer's first sample. Except for
+//! a recorder or `shoal echo`, a joining reader ignores data writers that are CLOSED, or whose context is dead.
+//!
+//! A JOINING reader counts as a reader wherever that is the safe choice. The writer marks and wakes this reader, checks
+//! its hazards, and keeps its unread samples. A JOINING reader gives a stream no credit, and does not count for
+//! flushes, lag, events or the numbers of matches. A *passive* subscription is a best-effort reader that stays JOINING
+//! for its whole life.
+//!
+//! # Closing
+//! When a data writer with unread samples is destroyed or its process dies, its slot becomes CLOSED. The data writer
+//! leaves the graph, but keeps its memory for the matched readers that are behind (`memory::closed_writers`).
+//!
+//! A topic groups its closed publishers by QoS, and keeps from each group the publishers that sent last: at least as
+//! many as the largest depth among the readers with unread samples. A topic with keys keeps all its closed publishers.
+//! Release 0.1.0 keeps the publishers that closed last, whatever their QoS.
+//!
+//! A closed data writer beyond the budget (`memory::closed_budget`) is *dropped* nevertheless, by its owner or by a
+//! reaper. The writer stays if a reader without capability 7 has not read its samples. Until twice the budget is used,
+//! the writer also stays if a reader could not count its losses exactly.
 
 use crate::error::ClaimError;
 use crate::graph::entity::{Kind, Registration, SlotId};

@@ -19,6 +19,8 @@
 //!
 //! The index stores nothing in shared memory, so a killed process leaves nothing to repair. No thread waits for the
 //! index, and it allocates only when it is created. A search that finds it locked scans the directory.
+//!
+//! The index takes 48 KiB, and 4 bytes for each node and endpoint: 304 KiB in a process that locks its memory.
 
 use crate::layout::{generation_index, Map, Word, GENERATIONS, MAX_SLOTS};
 use parking_lot::Mutex;

@@ -21,6 +21,8 @@
 //!
 //! Older releases do not reset the words that they do not know. So most newer words come with a copy of `ctx_id`, and
 //! are valid only if it matches the entry's.
+//!
+//! The hazard words are in the registry, because a writer would otherwise have to map a segment of every reader.
 
 use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};

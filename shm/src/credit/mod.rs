@@ -17,6 +17,14 @@
 //! If a writer is already parked when it runs out of room, the fence of parking comes too early. That writer executes
 //! an extra fence between storing `wanted` and reading `acked`.
 //!
+//! All threads of a writer share `wanted`. A flush or a blocked publish may lower the number that a wait for a stream's
+//! credit has stored, but never raises it. A flush and a blocked publish may overwrite each other's requests, so they
+//! also check every 20 ms. No thread triggers the guard condition of a stream's credit: each wait checks for credit
+//! itself.
+//!
+//! A writer may miss acknowledgements while a reader rebuilds its table. So after the reader has switched to the new
+//! table, it executes a fence and reads `wanted` of all its writers.
+//!
 //! # When a process dies
 //! A reader that dies does not ring. The blocked writer checks for dead readers from time to time. If the writer dies,
 //! its `wanted` stays set, which costs its readers a needless wake-up call.

@@ -24,6 +24,11 @@
 //!    it finds the id, the chunk waits, and the writer searches again later. No new reader can start to read the chunk,
 //!    because its slot is retired. If the writer does not find the id, the chunk is free.
 //!
+//! # Why a loan stays unchanged
+//! No writer frees the chunk or releases its pages while the loan has its word, even after the ring was closed. The
+//! pages stay mapped even if their file is unlinked, or the publisher exits, is killed or is reaped. Other processes
+//! clear the word only after the reading context has died.
+//!
 //! # When things go wrong
 //! If a reader dies, its words stay until another process removes its context. The chunks that it announced are freed
 //! then. If a process writes nonsense into its table, the worst effect is that some memory is not used again.

@@ -6,6 +6,8 @@
 //! 0 0 0}`. A descriptor in the service's hot cell locates the table. It has the format of a ring's descriptor, with
 //! entries for slots. To grow, the table is replaced with a larger copy, in which each entry keeps its index.
 //!
+//! With a ring for each client, a response neither wakes other processes nor overwrites other clients' responses.
+//!
 //! Only the service writes the table. If it dies between any two stores, a client sees an entry that is not in use, or
 //! a head from before the response. In the names of the crash points, `named` means published to clients.
 

@@ -7,6 +7,17 @@
 //! Under loom the test explores every order of events in each scene, and the claim must hold in all of them. Each twin
 //! must break it in at least one. The test then prints a line `MODEL edges | name | claim | executions | twins`, from
 //! which `cargo xtask loom` makes its table. With std's atomics the test runs the scenes many times, on real threads.
+//!
+//! # Adding a memory-order edge
+//! 1. At both ends, write a comment that starts with `ORDERING` and the edge's tag in parentheses. Say what the load,
+//!    store or fence is for, and which function it pairs with.
+//! 2. Make the ordering an item of a trait `Strength`, with the correct value as its default, so that a model can
+//!    weaken the ordering. `registry/src/layout/header.rs` is an example.
+//! 3. Write a model beside the code: the edge, the claim, scenes that run the real functions, and a twin for each
+//!    ordering.
+//! 4. Add a row to `docs/internals/ordering.md`, and run `cargo xtask loom`. Each twin has to fail.
+//!
+//! Keep a model to two or three threads and bounded waits. Use a `Witness` for the memory that the edge protects.
 
 use super::atomics::{explore, refute, EXHAUSTIVE};
 

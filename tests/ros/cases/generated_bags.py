@@ -1,4 +1,13 @@
-"""`shoal` describes, plays, records and repairs generated bags. `bags/judge.py` has what must hold."""
+"""`shoal` describes, plays, records and repairs generated bags. `bags/judge.py` has what must hold.
+
+After a change of the bags, run these commands. `.ci/run` runs only a part of the last four.
+
+    cargo build -p shoal-cli && cargo test -p rmw_shoal --test plugin captures
+    cargo xtask cases --long --only generated_bag                                   # 500 bags, a third of them damaged
+    SHOAL_TEST_SCALE=50 cargo xtask cases --only a_recorder_that_is_killed          # 1,000 kills
+    SHOAL_TEST_SCALE=50 cargo xtask cases --long --only a_black_box_that_is_killed  # 200 kills
+    SHOAL_EVERY_BYTE=1 cargo test -p shoal-bags --lib repair
+"""
 import json
 
 from support.case import IS_LONG, Trial, case, scaled

@@ -1,4 +1,8 @@
-"""What a measured figure is compared with."""
+"""What a measured figure is compared with.
+
+The goals and limits of the scenes are constants in their files. The limits are derived from the benchmarks, so tighten
+a limit when its figure improves. bench/src/bin/compare/targets.rs has the goals of `cargo xtask bench`.
+"""
 from typing import NamedTuple
 
 

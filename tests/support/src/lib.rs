@@ -14,6 +14,22 @@
 //! | random numbers | [`Rng::with_seed`], so that a failure can be repeated |
 //!
 //! The folders and processes do not outlive the test process, however it ends: see the module `janitor`.
+//!
+//! The tests of a program share one process. So a test that needs its own `SHOAL_CONFIG`, clock or allocator needs
+//! [`isolated`], or a separate program. A role is a function with `#[test]` and `#[ignore = "role"]`.
+//!
+//! # No test may depend on its machine by accident
+//! - **Rights.** The script `tests/support/rights` decides whether a test may mount, make namespaces, act as another
+//!   user or use real-time threads. Rust tests call the script through [`may`], and cases through `need`.
+//! - **Facts.** Each crate reads facts about the machine in one place: `tools/cli/src/machine`,
+//!   `rmw/src/values/machine.rs`, `tools/sim/src/linux/procfs.rs` and `shm/src/procfs.rs`. If `SHOAL_TEST_MACHINE`
+//!   names a folder, `shoal` reads the list of processes, `/etc` and `/run` below that folder. The functions that start
+//!   `shoal` in tests supply a folder that lists only the test's own processes. A test of `shoal doctor` checks for the
+//!   finding that it expects, and ignores other findings.
+//! - **Time.** A thread may get no CPU for seconds. So wait for a condition, and use a time limit only to end a hang.
+//!   Compare a reported figure with what the test's own nodes have recorded. Only a long run judges a duration, a rate
+//!   or a chance. A Rust test that would race with a time-out of the product uses `in_simulated_time`. A wait that has
+//!   to be woken gets the time-out `A_DAY`, because a wait that times out reports its ready items too.
 
 mod folder;
 mod janitor;

@@ -2,8 +2,15 @@
 //!
 //! A keyed publisher has a *key table* besides its ring: a [table of rings](shoal_shm::responses) with one small ring
 //! for each key, which holds copies of that key's newest samples. The body of a copy begins with a word, the sample's
-//! sequence number in the publisher's ring. `docs/internals/protocols.md` has the protocol. Programs without type
-//! supports learn the key fields from a note.
+//! sequence number in the publisher's ring. Programs without type supports learn the key fields from a note.
+//!
+//! The table is needed because a ring keeps a contiguous run of samples, and so cannot keep one old sample of a rare
+//! key. Keys do not change the ring, and readers of release 0.1 use only the ring. The table is freed with the ring.
+//!
+//! The publisher commits sample n to its ring, then commits a copy to the table, and then marks its readers. The number
+//! of copies for each key is the depth of the publisher's history or the largest depth among the readers with unread
+//! samples, whichever is larger. A publisher that stops or dies between the two commits has sample n only in its ring.
+//! Readers take sample n from the ring without knowing its key, so they may also get the older sample that n replaces.
 
 use std::collections::BTreeSet;
 

@@ -6,6 +6,16 @@
 //!   for such events in its hot cell, and peers that come or go then ring its doorbell.
 //! - Events about time are computed from the clock. A waiting thread sleeps no longer than until the next moment at
 //!   which one of them could happen.
+//!
+//! # Adding an event
+//! 1. Add a kind to `EventKind`, and a `Status` if none fits.
+//! 2. Count the event in a file of this folder, and dispatch to that file in `Events::with_count`.
+//! 3. If time alone can cause the event, handle it in `Events::next_due_time`. If a killed peer can cause it, handle it
+//!    in `Events::needs_sweeps`. Otherwise a wait does not wake up for the event (*unchecked*).
+//! 4. If peers that join or leave can cause the event, add it to `interest` in `peers`.
+//! 5. Map the `RMW_EVENT_…` constant in `ffi/src/entry/event.rs`, and write its struct in `write_status`.
+//! 6. Test the event in `rmw/tests/waits/events.rs`. Add it to the lists in `tests/c/rmw/events.c`, and to the events
+//!    in `docs/reference/ros-semantics.md` (*unchecked*).
 
 mod deadline;
 mod liveliness;
