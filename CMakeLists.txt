@@ -1,4 +1,4 @@
-# Has cargo build the plugin and the programs, and installs them as a ROS 2 package; see docs/reference/packaging.md.
+# Has cargo build the plugin and the programs, and installs them as a ROS 2 package; see docs/start/installing.md.
 cmake_minimum_required(VERSION 3.22)
 include(packaging/cargo.cmake)
 check_requirements(cmake)

@@ -1,5 +1,5 @@
 # The Zenoh bridge as a package of its own, to add to an rmw_shoal that was built without it; see
-# docs/reference/packaging.md.
+# docs/start/installing.md.
 cmake_minimum_required(VERSION 3.22)
 include(../cargo.cmake)
 check_requirements(bridge)

@@ -97,7 +97,7 @@ impl Copying {
             }
             (Copying::UnknownReason, _) => {
                 "It asks for zero-copy, but copied its last message. Its context may hold 56 messages already, or the \
-                 message may have no aligned array of 4096 bytes: docs/reference/zero-copy-semantics.md has all causes."
+                 message may have no aligned array of 4096 bytes: docs/guides/zero-copy.md has all causes."
             }
             (Copying::IntraProcess, _) => {
                 "It makes zero-copy messages, but publishes copies of them. rclcpp does that with \

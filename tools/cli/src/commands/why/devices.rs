@@ -47,7 +47,7 @@ impl DeviceBuffers {
             (None, false) => "It gets descriptors of buffers that stay on their device.".to_owned(),
             (Some(reason), true) => format!("It copies its buffers from their device once, because {reason}."),
             (Some(reason), false) => {
-                format!("It gets copies of buffers on a device, because {reason}: see docs/guides/gpu-buffers.md.")
+                format!("It gets copies of buffers on a device, because {reason}: see docs/guides/zero-copy.md.")
             }
         };
         let loss = self.loss.iter().map(|reason| format!("It has lost a message with such a buffer: {reason}."));
