@@ -64,17 +64,17 @@ pub struct Settings {
     #[arg(long, value_name = "HOST:PORT")]
     pub connect: Vec<Text<Address>>,
     /// Let only these cross: /scan, /camera/**, service:/reset, action:/dock. With node:/talker, only the
-    /// nodes named so cross, local and remote. For one direction add ,direction=in or ,direction=out. For the
-    /// name in a certificate add ,peer=NAME
+    /// nodes named so cross, local and remote. For one direction add ,direction=in or ,direction=out. With Zenoh,
+    /// add ,peer=NAME for the name in a certificate
     #[arg(long, value_name = "NAME")]
     #[serde(deserialize_with = "not_empty")]
     pub allow: Vec<Text<Rule>>,
     /// Do not let these cross
     #[arg(long, value_name = "NAME")]
     pub deny: Vec<Text<Rule>>,
-    /// Limits for outgoing topics, per remote computer, such as /camera/**,rate=5. Also: bytes=2M (per second),
-    /// priority=high|normal|low|background, congestion=drop|block, to=BRIDGE, and max-age=0.2 (seconds; in both
-    /// directions)
+    /// Limits for outgoing topics, such as /camera/**,rate=5. Also: bytes=2M (per second), congestion=drop|block, and
+    /// max-age=0.2 (seconds; in both directions). With Zenoh, the limits apply per remote computer, and there are also
+    /// priority=high|normal|low|background and to=BRIDGE
     #[arg(long, value_name = "NAME,KEY=VALUE")]
     pub topic: Vec<Text<TopicSetting>>,
     /// What other bridges call this one (default: the name of this computer)

@@ -104,7 +104,7 @@ pub fn reported_problems(topic: &Topic<'_>) -> Vec<Finding> {
 fn reported_problem(status: &Status, name: &str) -> Option<Finding> {
     let (kind, text) = (status.kind(), status.troubles().get(name)?.replace(char::is_control, "?"));
     let what = format!("the {kind} bridge reports for {name}: {text}{}", measurements(status, name));
-    let advice = "see `shoal bridge --status`, and \"Bridges\" in docs/reference/limits.md";
+    let advice = "see `shoal bridge --status`, and search docs/reference/log-messages.md for the reason";
     let finding = wrong(what, advice).topic(name);
     let Some(dds) = &status.dds else { return Some(finding.cause(Cause::Lost)) };
     let is_over = dds.loss_causes.get(name).is_some_and(|cause| cause == LossCause::Interruption.word());
