@@ -4,6 +4,8 @@
 //! header 4 KiB | buckets 2048 x 16 B | counters 1024 x 8 B | 128 blocks
 //! block: directory 512 x 8 B | contexts 32 x 1 KiB | hot 512 x 64 B | details 512 x 1 KiB
 //! ```
+//! Each block holds a part of all four tables, so that a small domain has a short file.
+//!
 //! The file ends after the last reserved detail, so it has no holes. (A process that locks its memory would make the
 //! kernel fill them.) Every process maps the longest possible registry, so a slot that one process adds is mapped in
 //! all others at once. The header counts the entries that have pages, and no process accesses an entry beyond those.

@@ -12,7 +12,8 @@
 //! - A stall until the next sleeping thread wakes finds races with that thread. A stall anywhere provokes timeouts.
 //!
 //! No seed varies discovery, losses in transport, the order of single accesses to memory, the date, the number of CPUs
-//! or the order of a directory's entries.
+//! or the order of a directory's entries. A thread sanitizer finds races between single accesses, and also works inside
+//! a run.
 
 use crate::point::Hold;
 use crate::protocol::preemption::{mix, CERTAIN};

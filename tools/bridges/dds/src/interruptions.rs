@@ -3,6 +3,9 @@
 //!
 //! Requests, responses and messages in flight are lost then, and the bridge cannot count them. So the functions here
 //! return the text of a warning when a DDS endpoint with a local counterpart appears again.
+//!
+//! If a crashed bridge restarts before its lease ends, a DDS client first sees a second server, and `server_is_ready`
+//! stays true. So the client cannot notice the interruption from the graph.
 
 use crate::entity::Guid;
 use crate::exports::Export;
