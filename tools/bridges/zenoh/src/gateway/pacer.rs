@@ -27,6 +27,9 @@ const DRAIN_PERIOD: Duration = Duration::from_secs(5);
 /// The kernel sends no event when bytes are acknowledged, so waiting bulk data polls, with at least this interval.
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
 
+/// An observation that is later than this after its interval does not show what the link has carried in that interval.
+const MAX_TIMER_DELAY: Duration = Duration::from_millis(5);
+
 /// The progress of the stream at some time, in bytes from its start.
 #[derive(Clone, Copy)]
 struct StreamPosition {
@@ -105,9 +108,13 @@ impl Pacer {
         }
         self.last_observed = now;
         self.round_trip = self.round_trip.min(round_trip_of_tcp);
-        if now < self.interval_end() {
+        // If no more bulk data waits, its last acknowledgements are seen only when the interval's timer has expired.
+        let has_drained_in_time = self.in_flight() == 0 && now < self.interval_end() + MAX_TIMER_DELAY;
+        if now < self.interval_end() || has_drained_in_time {
             // Grow to what the link has carried in this interval.
             self.window = self.window.max(self.latest.acknowledged - self.interval_start.acknowledged);
+        }
+        if now < self.interval_end() {
             return;
         }
         if acknowledged < self.interval_start.end_of_bulk {
@@ -170,6 +177,41 @@ mod tests {
         let round_trip = |elapsed: Duration| Duration::from_millis(50 + elapsed.as_millis() as u64 % 3000 / 20);
         let (used, _) = saturate(10e6 / 8.0, round_trip, Duration::ZERO);
         assert!(used > 0.6, "{used}");
+    }
+
+    /// Sends one message through a link of unlimited rate, and returns how long its last piece has waited.
+    fn send_alone(pacer: &mut Pacer, now: &mut Instant, mut bytes: usize, round_trip: Duration) -> Duration {
+        let begun = *now;
+        let mut wait = Duration::ZERO;
+        let mut pieces = Vec::<(Instant, usize)>::new();
+        loop {
+            pieces.retain(|(sent, _)| *now < *sent + round_trip);
+            pacer.observe(*now, pieces.iter().map(|(_, length)| length).sum(), round_trip);
+            while let Some(length) = pacer.piece(*now).map(|piece| piece.min(bytes)).filter(|length| *length > 0) {
+                pacer.record_write(*now, length, true);
+                pieces.push((*now, length));
+                bytes -= length;
+                wait = *now - begun;
+            }
+            if pieces.is_empty() {
+                return wait;
+            }
+            // A timer is always a little late.
+            *now += pacer.pause(*now, bytes > 0) + Duration::from_millis(1);
+        }
+    }
+
+    #[test]
+    fn single_messages_on_a_fast_link_soon_go_out_without_a_wait() {
+        for (bytes, round_trip) in [(64 << 10, 10), (64 << 10, 50), (1 << 20, 10), (1 << 20, 50)] {
+            let mut now = Instant::now();
+            let mut pacer = Pacer::new(now);
+            let waits = [(); 10].map(|()| {
+                now += Duration::from_secs(1);
+                send_alone(&mut pacer, &mut now, bytes, Duration::from_millis(round_trip))
+            });
+            assert_eq!(waits[5..], [Duration::ZERO; 5], "{bytes} bytes, a round trip of {round_trip} ms: {waits:?}");
+        }
     }
 
     #[test]
