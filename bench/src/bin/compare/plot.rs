@@ -33,8 +33,7 @@ pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String
     draw_curves(path, &curves, &BY_SIZE)
 }
 
-/// Draws the plot of docs/reference/benchmarks.md: the round-trip latency of each RMW, and of the first RMW's zero-copy
-/// images.
+/// Draws the round-trip latency of each RMW, and of the first RMW's zero-copy images.
 pub fn headline(path: &Path, figures: &Figures, names: &[String]) -> Result<()> {
     let mut curves: Vec<_> = names.iter().map(|who| Curve::of_rows(figures, "rtt", who, product(who))).collect();
     curves.extend(names.first().map(|who| Curve::of_rows(figures, "image", who, product(who) + ", zero-copy")));

@@ -1,7 +1,16 @@
 //! Measures a 1 kHz control loop at real-time priority under load, on any RMW and on bare futexes.
 //!
-//! docs/reference/benchmarks.md describes the method. Start reading at [`driver`], which starts this program again for
-//! each process of a run. [`roles`] has what these processes do.
+//! In each cycle, a *controller* thread publishes 8 bytes and takes the answer of a *plant* process, calls a service of
+//! the plant, and exchanges a guard condition with a *worker* thread. It waits up to 100 ms for each answer. Both
+//! processes lock their memory. The SCHED_FIFO priority is 80 for the controller and the plant, 70 for the worker, and
+//! 60 for the threads that another RMW starts in these processes. Daemons have ordinary priority. Tuned Fast DDS has no
+//! data sharing here, because subscribers that take nothing can block its publisher.
+//!
+//! Two cameras and two viewers load the machine at ordinary priority, one of each in the controller's context. For the
+//! baseline, they run on rmw_shoal. This load costs the other RMWs more, because they allocate memory for each image.
+//!
+//! Start reading at [`driver`], which starts this program again for each process of a run. [`roles`] has what these
+//! processes do.
 
 mod allocations;
 mod bare;

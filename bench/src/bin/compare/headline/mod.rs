@@ -1,5 +1,19 @@
 //! The headline rows: one-way messages at a robot's rates, on one topic or on many, and polling round trips. The RMWs,
 //! iceoryx2 and the baseline all run the loops of [`harness`] and [`tail`].
+//!
+//! Each publisher and subscriber is a process. The publisher writes the time into the first eight bytes of a reused
+//! message. A subscriber takes into a new message each time, as executors do, unless the type has a fixed size. In a
+//! loaned message, only those eight bytes are written and read. A one-way latency is the median time until the last
+//! subscriber has taken the message, among the messages that all subscribers got. The CPU time covers the publisher,
+//! the subscribers and any daemon.
+//!
+//! - An RMW sends a C++ `UInt8MultiArray`, or `uint8[N]` for loans and fixed sizes, reliably and with a depth of 10.
+//! - iceoryx2 (bench/iceoryx2, which needs Rust 1.89) uses its own API for one thread, and sleeps on an event. To poll,
+//!   it calls `receive` in a loop.
+//! - The baseline copies into one shared buffer and out of it, and has a bare futex for each subscriber.
+//!
+//! When iceoryx2 and the baseline poll, each side is pinned to its own CPU. rmw_shoal is not pinned, because a pinned
+//! thread of rmw_shoal does not poll.
 
 mod driver;
 mod futex;
