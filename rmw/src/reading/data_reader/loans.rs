@@ -1,4 +1,11 @@
-//! Takes that read in the publisher's chunk: zero-copy takes, and the [`Attachment`] of a sample.
+//! The two kinds of take that read a sample directly in its publisher's shared memory.
+//!
+//! - [`lend`] is the zero-copy take: the user keeps the publisher's bytes, and does not copy them.
+//! - [`read_attachment`] reads an [`Attachment`], the extra bytes that a publisher can send with or instead of a
+//!   message.
+//!
+//! Both announce the sample's memory (its *chunk*) in a hazard word, as with hazard pointers, so that the publisher
+//! does not reuse the chunk meanwhile. Both fall back to an ordinary take if they cannot read the sample in this way.
 
 use shoal_shm::ring::{self, Payload, Segments};
 
@@ -17,38 +24,34 @@ pub(super) fn lend(location: Location<'_>, min_size: Option<usize>, holder: Hold
         Location::Source(samples, sources, source, sequence) => (samples, sources, source, sequence),
         Location::Copy(meta, message) => return Ok(Some(holder(message, None).map(|()| meta))),
     };
+    // An ordinary read reports why a sample cannot be read, and also searches the key table and the journal.
+    let mut copy = |samples: &mut Samples| samples.read(sources, source, sequence, &mut |body| holder(body, None));
     let cell = sources.cell(source).filter(|cell| !cell.qos().asks_for_copies());
-    let lendable = match (cell, min_size) {
-        (Some(cell), Some(min_size)) => {
-            sources.registry.hazards().acquire_for_loan().map(|hazard| (cell, min_size, hazard))
-        }
-        _ => None,
-    };
-    let Some((cell, min_size, hazard)) = lendable else {
-        return samples.read(sources, source, sequence, &mut |message| holder(message, None));
-    };
+    let (Some(cell), Some(min_size)) = (cell, min_size) else { return copy(samples) };
+    let Some(hazard) = sources.registry.hazards().acquire_for_loan() else { return copy(samples) };
     let context = &sources.setup.context;
     let memory = samples.views.memory(source.context_id, context.peers());
     let Ok(loan) = ring::read_loan(&memory, cell.ring(), source.context, source.in_ring(sequence), hazard) else {
-        // Fall back to an ordinary read, which reports the cause, and also searches the key table and the journal.
-        return samples.read(sources, source, sequence, &mut |message| holder(message, None));
+        return copy(samples);
     };
     let meta = loan.meta();
     if !is_wanted_sample(sources, source, &meta, sequence) {
         return Ok(None);
     }
-    let fits = |len| len >= min_size && meta.encapsulation.to_le_bytes() == CDR_LITTLE_ENDIAN;
+
+    let is_native = meta.encapsulation.to_le_bytes() == CDR_LITTLE_ENDIAN;
+    let chunk = loan.location().filter(|(_, _, len)| is_native && *len >= min_size);
     // The user gets the sample in a private mapping of the subscription, so that a write into it harms nobody else.
-    let mapped = loan.location().filter(|(.., len)| fits(*len)).and_then(|(segment, offset, len)| {
-        let (view, offset) = (samples.loan_views.view(context.peers(), source.context_id, segment)?, offset as usize);
+    let mapped = chunk.and_then(|(segment, offset, len)| {
+        let view = samples.loan_views.view(context.peers(), source.context_id, segment)?;
+        let offset = offset as usize;
         Some((view, offset, Payload::in_view(view, offset, len)?))
     });
     let result = match mapped {
+        // The ticket keeps the hazard word set for as long as the user holds the message.
         Some((view, offset, body)) => loan.into_ticket().map(|ticket| {
-            holder(
-                Incoming::of(&meta, body),
-                Some(Held::new(context, ticket, view.clone(), offset..offset + body.len())),
-            )
+            let held = Held::new(context, ticket, view.clone(), offset..offset + body.len());
+            holder(Incoming::of(&meta, body), Some(held))
         }),
         // The loan's hazard word protects the sample until the holder has copied it.
         None => memory.body_of(&loan).map(|body| holder(Incoming::of(&meta, body), None)),
@@ -75,10 +78,12 @@ pub(super) fn read_attachment(
     let loan = ring::read_loan(&memory, cell.ring(), source.context, sequence, hazard(&sources.registry)?);
     let bytes = loan.ok().and_then(|loan| {
         let (segment, offset, size) = loan.location()?;
+        // The attachment is stored after the message, if there is a message.
         let start = if has_message { offset + size as u64 } else { offset };
         memory.bytes(segment, start, len as usize).map(Payload::to_vec)
     });
-    // Check the head after the copy: if it is `None`, the registry slot has passed to another data writer meanwhile.
+    // The bytes are valid only if the publisher still exists after the copy. Otherwise its place in the registry may
+    // have passed to another publisher meanwhile.
     let Some(bytes) = bytes.filter(|_| sources.head(source).is_some()) else {
         return memory.check_mapped().map(|()| None);
     };
@@ -87,10 +92,12 @@ pub(super) fn read_attachment(
         let head = ring::head_after_registering(cell.head());
         sources.head(source).map_or(u64::MAX, |_| head.saturating_sub(sequence))
     };
-    Ok(match sink(Attachment { publisher: source.gid(), bytes, has_message, newer: &newer }) {
-        Ok(is_taken) => is_taken.then_some(Ok(meta)),
+    match sink(Attachment { publisher: source.gid(), bytes, has_message, newer: &newer }) {
+        Ok(true) => Ok(Some(Ok(meta))),
+        // The sink wants the message instead.
+        Ok(false) => Ok(None),
         // Newer samples have replaced this one meanwhile, so it is no loss.
-        Err(_) if newer() >= sources.window.size => None,
-        Err(error) => Some(Err(error)),
-    })
+        Err(_) if newer() >= sources.window.size => Ok(None),
+        Err(error) => Ok(Some(Err(error))),
+    }
 }

@@ -1,33 +1,42 @@
-//! Counts the messages of a remote publisher that never reached its local proxy. The proxy counts them in the registry,
-//! and each reader adds them to its lost event.
+//! Counts the messages that were lost between a publisher on another computer and its proxy, the local publisher
+//! through which a bridge passes the messages on. The proxy keeps the totals in the registry. Each reader remembers the
+//! totals that it has seen, and adds what is new to its lost event.
 //!
-//! A best-effort reader can notice a loss before the proxy does, because it takes *early copies*: messages that the
-//! bridge publishes out of order while it waits for a lost one. The counters here keep such a loss from counting twice.
+//! A best-effort reader can notice a loss before the proxy does. Suppose that message 5 is missing. While the bridge
+//! still waits for 5, it publishes 6 out of order, as an [early copy](super::duplicates). The reader takes 6, and
+//! counts the gap. Later the bridge gives up, and the proxy counts 5 too. The reader must not count 5 again, whichever
+//! of the two comes first.
 
 use shoal_registry::Record;
 
 use super::setup::ReaderSetup;
 use crate::values::options::Start;
 
-/// The losses of one proxy that a reader has accounted for: those of `live` messages, and those of `history`.
+/// The losses of one proxy that one reader has accounted for.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RemoteLosses {
+    /// The proxy's total of lost live messages, when the reader last checked.
     live: u64,
+    /// The proxy's total of lost messages of a latched history, when the reader last checked.
     history: u64,
-    /// The losses from before the reader joined that it still has to count.
+    /// The messages that the history already lacked when the reader joined, until the reader has counted them.
     missing_history: u64,
-    /// How many messages the reader has received or counted as lost through early copies, ahead of the proxy.
-    ahead: u64,
-    /// How many losses the proxy has reported whose gaps in the numbering the reader has not reached yet.
-    before_gaps: u64,
+    /// The reader was first: it has taken these messages as early copies, or has counted them in a gap. The proxy may
+    /// still report them as lost.
+    seen_before_proxy: u64,
+    /// The proxy was first: it has reported these losses, and the reader has not reached their gaps yet.
+    counted_before_gap: u64,
 }
 
 impl RemoteLosses {
     /// For a reader that joins after the proxy, and gets at most `window` messages of its history.
     pub(super) fn at_join(record: Record<'_>, window: u64) -> Self {
-        let (live, history) = (record.lost_on_the_way(), record.lost_history());
-        let missing_history = record.missing_history().min(window);
-        Self { live, history, missing_history, ahead: 0, before_gaps: 0 }
+        Self {
+            live: record.lost_on_the_way(),
+            history: record.lost_history(),
+            missing_history: record.missing_history().min(window),
+            ..Self::default()
+        }
     }
 
     /// The losses of live messages that the reader has counted, or that came before it joined.
@@ -42,43 +51,57 @@ impl RemoteLosses {
 
     /// How many losses the reader has to count since the last call.
     pub(crate) fn take_new(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
-        let live = record.lost_on_the_way().saturating_sub(self.live);
-        let history = record.lost_history().saturating_sub(self.history);
-        self.live += live;
-        self.history += history;
-        let known = live.min(self.ahead);
-        self.ahead -= known;
-        self.before_gaps += live - known;
+        let live = self.take_live(record);
+        let history = self.take_history(record, setup);
+        live.saturating_add(history)
+    }
+
+    fn take_live(&mut self, record: Record<'_>) -> u64 {
+        let reported = record.lost_on_the_way().saturating_sub(self.live);
+        self.live += reported;
+        let already_seen = reported.min(self.seen_before_proxy);
+        self.seen_before_proxy -= already_seen;
+        let new = reported - already_seen;
+        self.counted_before_gap += new;
+        new
+    }
+
+    fn take_history(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
+        let reported = record.lost_history().saturating_sub(self.history);
+        self.history += reported;
         let wants_history = setup.start != Start::Now && setup.joined_at > record.history_counted_at();
-        let history = if wants_history { history } else { 0 };
-        (live - known).saturating_add(history).saturating_add(std::mem::take(&mut self.missing_history))
+        let new = if wants_history { reported } else { 0 };
+        new.saturating_add(std::mem::take(&mut self.missing_history))
     }
 
     /// Called when a best-effort reader receives a message. Returns how many losses before it the proxy has not
     /// reported yet. Call [`take_new`](Self::take_new) first, so that each loss counts once, whoever notices it first.
     pub(super) fn on_message(&mut self, between: MessageGap) -> u64 {
         let Some(gap) = between.gap else {
-            self.ahead = 0;
-            self.before_gaps = 0;
+            self.seen_before_proxy = 0;
+            self.counted_before_gap = 0;
             return 0;
         };
-        let counted = gap.min(self.before_gaps);
-        self.before_gaps -= counted;
+        let already_counted = gap.min(self.counted_before_gap);
+        self.counted_before_gap -= already_counted;
         if !between.is_early {
-            self.ahead = 0;
+            // A message in order shows that the proxy has caught up with the reader.
+            self.seen_before_proxy = 0;
             return 0;
         }
-        self.ahead += gap - counted + 1;
-        (gap - counted).saturating_sub(between.replaced)
+        let new = gap - already_counted;
+        // The early copy itself is seen too.
+        self.seen_before_proxy += new + 1;
+        new.saturating_sub(between.replaced)
     }
 }
 
 /// The gap between two messages that a reader has received from a remote publisher.
 #[derive(Clone, Copy)]
 pub(super) struct MessageGap {
-    /// How many numbers are missing. `None`: there was no earlier message.
+    /// How many sequence numbers are missing. `None`: there was no earlier message.
     pub(super) gap: Option<u64>,
-    /// How many messages newer ones have replaced meanwhile.
+    /// How many messages the reader has skipped meanwhile because of its KEEP_LAST depth. They are not lost.
     pub(super) replaced: u64,
     /// The second message is an early copy.
     pub(super) is_early: bool,

@@ -1,8 +1,8 @@
 //! Forwards topics from DDS to the domain.
 //!
-//! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its proxy. The threads
-//! of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so the main
-//! loop never calls into DDS while it has locked a topic.
+//! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its proxy. The
+//! threads of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so
+//! the main loop never calls into DDS while it has locked a topic.
 //!
 //! DDS sends a latched history to each latched reader. So that a large history crosses only once, a subscription that
 //! joins later gets a [`PassiveMirror`], which asks for no history. That subscription gets its messages through an
@@ -264,10 +264,10 @@ impl Inward {
         }
     }
 
-    /// Drops the early messages that Zenoh has delivered, and returns the writers for which Zenoh is overdue. `keep`
-    /// gets the source timestamps of a writer's early messages, and removes the delivered ones.
-    pub(crate) fn drop_delivered(&self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
-        self.topics.values().flat_map(|topic| topic.lock().drop_delivered(now, &keep)).collect()
+    /// Drops the early messages that Zenoh has delivered, and returns the writers for which Zenoh is overdue. See
+    /// [`Topic::drop_delivered`].
+    pub(crate) fn drop_delivered(&self, now: Time, remove_delivered: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
+        self.topics.values().flat_map(|topic| topic.lock().drop_delivered(now, &remove_delivered)).collect()
     }
 
     /// Drops the early messages of a writer.
@@ -314,7 +314,8 @@ impl Inward {
             let is_automatic = qos.liveliness == Liveliness::Automatic;
             let is_alive = counts.map_or(is_automatic, |counts| counts.alive > 0 && counts.not_alive == 0);
             if is_alive {
-                // DDS has already waited for one lease when it reports a loss, so the proxy gets only half a lease more.
+                // DDS has already waited for one lease when it reports a loss, so the proxy gets only half a lease
+                // more.
                 proxy.local.assert_liveliness(lease / 2);
             } else if counts.is_some_and(|counts| counts.alive > 0) {
                 proxy.report(now, Warning::SharedLiveliness);

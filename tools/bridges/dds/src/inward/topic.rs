@@ -1,8 +1,13 @@
-//! Passes each message of one DDS topic to the proxy of its writer. The main loop shares this state with Fast DDS's
-//! threads.
+//! Passes each message of one DDS topic to the proxy of its writer: the local publisher that stands in for that writer.
+//! The main loop shares this state with Fast DDS's threads.
 //!
-//! A message whose writer has no proxy is queued as *early*. That includes writers that the Zenoh bridge carries: their
-//! messages stay queued until Zenoh has delivered them, so that DDS can take over without a gap.
+//! A message can arrive while its writer has no proxy. It is then queued as *early*. There are two causes:
+//!
+//! - DDS delivers the message before the bridge has discovered the writer. [`Topic::add_proxy`] publishes it later.
+//! - The same publisher also reaches this computer through the Zenoh bridge, which has priority. The copy from DDS
+//!   stays queued until Zenoh has delivered the message. So if Zenoh fails, DDS can take over without a gap.
+//!
+//! Each local subscription has its own DDS reader, so one message may arrive once for each reader.
 
 use super::primary_readers::is_latched;
 use super::proxy::Proxy;
@@ -36,9 +41,10 @@ pub(super) struct EarlyMessage {
 
 pub(super) struct Topic {
     name: String,
+    /// The traffic that the bridge's status shows for this topic.
     counter: Counter,
     pub(super) proxies: HashMap<Guid, Proxy>,
-    /// The local subscriptions, oldest first.
+    /// The local subscriptions, oldest first. A DDS reader goes by the GID of its subscription.
     readers: Vec<(Gid, Qos)>,
     /// The writers that get no proxy.
     ignored: HashMap<Guid, Ignored>,
@@ -104,8 +110,10 @@ impl Topic {
     /// Adds a proxy, and publishes the messages that have waited for it.
     pub(super) fn add_proxy(&mut self, now: Time, writer: Guid, mut proxy: Proxy) {
         proxy.choose_primary_readers(&self.readers);
+        // Several readers count the same messages, so the largest count is the loss, and not the sum.
         let overflows = self.overflow.iter().filter(|((other, _), _)| *other == writer);
-        proxy.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
+        let lost = overflows.map(|(_, count)| *count).max().unwrap_or(0);
+        proxy.count_lost(now, lost, TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
         for (reader, qos) in &self.readers {
             // After a takeover from Zenoh, a volatile subscription gets the newest message only if that is recent.
@@ -129,6 +137,7 @@ impl Topic {
         self.proxies.iter().filter(|(_, proxy)| proxy.is_outdated()).map(|(writer, _)| *writer).collect()
     }
 
+    /// Publishes a message that a DDS reader has received, or queues it until its writer has a proxy.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
         if let Some(proxy) = self.proxies.get_mut(&info.writer) {
             return proxy.receive(now, reader, info, message);
@@ -169,26 +178,36 @@ impl Topic {
         writers
     }
 
-    /// Drops the queued messages that Zenoh has delivered. `keep` removes those from a publisher's set of source
-    /// timestamps. Returns the writers of the messages that Zenoh should have delivered by now.
-    pub(super) fn drop_delivered(&mut self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
-        let mut waiting: HashMap<Guid, HashSet<i64>> = HashMap::new();
+    /// Drops the queued messages that Zenoh has delivered, and returns the writers for which Zenoh is overdue.
+    ///
+    /// Both bridges identify a message by its publisher and its source timestamp. `remove_delivered` gets the
+    /// timestamps of one publisher's queued messages, and removes those that Zenoh has delivered.
+    pub(super) fn drop_delivered(
+        &mut self,
+        now: Time,
+        remove_delivered: impl Fn(Key, &mut HashSet<i64>),
+    ) -> HashSet<Guid> {
+        let mut queued: HashMap<Guid, HashSet<i64>> = HashMap::new();
         for EarlyMessage { info, .. } in &self.early {
-            waiting.entry(info.writer).or_default().insert(info.source_timestamp);
+            queued.entry(info.writer).or_default().insert(info.source_timestamp);
         }
-        waiting.retain(|writer, timestamps| {
-            let Some(Ignored::LeftToZenoh(Some(key))) = self.ignored.get(writer) else { return false };
-            keep(*key, timestamps);
-            true
-        });
-        self.take_early(|EarlyMessage { info, .. }| {
-            waiting.get(&info.writer).is_some_and(|undelivered| !undelivered.contains(&info.source_timestamp))
-        });
+        let mut undelivered = HashMap::new();
+        for (writer, mut timestamps) in queued {
+            if let Some(Ignored::LeftToZenoh(Some(publisher))) = self.ignored.get(&writer) {
+                remove_delivered(*publisher, &mut timestamps);
+                undelivered.insert(writer, timestamps);
+            }
+        }
+        let is_delivered = |EarlyMessage { info, .. }: &EarlyMessage| {
+            undelivered.get(&info.writer).is_some_and(|timestamps| !timestamps.contains(&info.source_timestamp))
+        };
+        self.take_early(is_delivered);
         let overdue = self.early.iter().filter(|early| now - early.arrived > ZENOH_DELAY_TIMEOUT);
-        overdue.map(|early| early.info.writer).filter(|writer| waiting.contains_key(writer)).collect()
+        overdue.map(|early| early.info.writer).filter(|writer| undelivered.contains_key(writer)).collect()
     }
 
-    /// Sets the writers that get no proxy, and drops their messages.
+    /// Sets the writers that get no proxy. Their queued messages are treated like new ones: those of a refused writer
+    /// are dropped, and those that Zenoh carries too are kept for a takeover.
     pub(super) fn ignore(&mut self, writers: HashMap<Guid, Ignored>) {
         let early = self.take_early(|early| writers.contains_key(&early.info.writer));
         self.ignored = writers;
@@ -217,6 +236,7 @@ impl Topic {
         self.losses.report(now, &self.name, lost, TOO_EARLY);
     }
 
+    /// Removes the wanted messages from the queue, and returns them.
     pub(super) fn take_early(&mut self, is_wanted: impl Fn(&EarlyMessage) -> bool) -> VecDeque<EarlyMessage> {
         let (wanted, others) = std::mem::take(&mut self.early).into_iter().partition(is_wanted);
         self.early = others;

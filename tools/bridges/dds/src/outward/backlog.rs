@@ -1,8 +1,14 @@
-//! Decides which readers get a message that has waited in the bridge, for a rate limit, a slow link or another reader.
+//! Decides which DDS readers get a message that has waited in the bridge, for a rate limit, a slow link or another
+//! reader.
 //!
-//! On plain DDS, a volatile reader that has matched meanwhile would not get that message. So the message is
-//! *restricted* to the other readers. DDS reports only when some reader matched, and a reader gets its proxy up to two
-//! [`ANNOUNCEMENT_DELAY`]s later. The decision can therefore be wrong, and the last two methods detect when to warn.
+//! Suppose that a node publishes a command, the command waits for a second, and a volatile reader appears meanwhile. On
+//! plain DDS that reader would not get the old command. So the bridge *restricts* the message to the readers that were
+//! there when it was published, and to latched readers.
+//!
+//! The bridge does not know exactly when a reader appeared. DDS reports the time of a writer's last match, but not the
+//! reader. The reader's [`Relay`], the local subscription that stands in for it, is created up to
+//! [`RELAY_DELAY`] later. So the decision can be wrong in both directions, and the bridge then logs a warning: see
+//! [`Backlog::may_have_withheld_wrongly`] and [`Backlog::has_leaked`].
 
 use super::relays::RelayId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
@@ -13,20 +19,26 @@ use shoal_bridge_core::time::Time;
 use shoal_rmw::tools::{Peeked, Relay};
 use shoal_rmw::Durability;
 use std::collections::VecDeque;
+use std::time::Duration;
 
 /// At most this many of the times at which readers have matched are kept.
 const MAX_MATCHES: usize = 64;
+
+/// The longest time from a reader's match until its relay exists.
+const RELAY_DELAY: Duration = ANNOUNCEMENT_DELAY.saturating_mul(2);
 
 fn is_latched(relay: &Relay) -> bool {
     relay.qos().durability == Durability::TransientLocal
 }
 
+/// The state for one publisher.
 #[derive(Default)]
 pub(super) struct Backlog {
     /// When the last message was restricted, and to which readers.
     last: Option<(Time, Recipients)>,
+    /// When readers have matched the publisher's DDS writer.
     matches: VecDeque<Time>,
-    /// When a message was last restricted that had been published between a reader's match and its proxy.
+    /// When a message was last restricted that had been published between a reader's match and its relay.
     last_uncertain: Option<Time>,
 }
 
@@ -50,24 +62,29 @@ impl Backlog {
         join_points: &JoinPoints<RelayId>,
         relays: &Relays<RelayId>,
     ) {
-        if message.age < NOTABLE_WAIT || writer.last_match().is_none_or(|matched| now - matched > message.age) {
+        if message.age < NOTABLE_WAIT {
+            return;
+        }
+        let has_new_reader = writer.last_match().is_some_and(|matched| now - matched <= message.age);
+        if !has_new_reader {
             return;
         }
         let published = now - message.age;
-        if self.matches.iter().any(|matched| (*matched..*matched + 2 * ANNOUNCEMENT_DELAY).contains(&published)) {
+        if self.matches.iter().any(|matched| (*matched..*matched + RELAY_DELAY).contains(&published)) {
             self.last_uncertain = Some(now);
         }
         let mut recipients = Recipients::default();
-        for (id, joined) in join_points {
+        for (id, last_before_join) in join_points {
             if let RelayId::Dds(reader) = id {
-                recipients.add(*reader, *joined < message.sequence || relays.get(id).is_some_and(is_latched));
+                let was_there = *last_before_join < message.sequence;
+                recipients.add(*reader, was_there || relays.get(id).is_some_and(is_latched));
             }
         }
         self.last = Some((now, recipients.clone()));
         writer.restrict_next(recipients);
     }
 
-    /// Call this when a reader's proxy has been created, which is a while after the reader has matched the writer.
+    /// Call this when a reader's relay has been created, which is a while after the reader has matched the writer.
     pub(super) fn add_reader(&mut self, writer: &dyn Writer, reader: Guid, relay: &Relay) {
         if let Some((_, recipients)) = &mut self.last {
             recipients.add(reader, is_latched(relay));
@@ -77,17 +94,15 @@ impl Backlog {
 
     /// Whether a message may just have been kept from a reader that had matched before it was published.
     pub(super) fn may_have_withheld_wrongly(&self, now: Time) -> bool {
-        self.last_uncertain.is_some_and(|last_uncertain| now - last_uncertain < 2 * ANNOUNCEMENT_DELAY)
+        self.last_uncertain.is_some_and(|last_uncertain| now - last_uncertain < RELAY_DELAY)
             && self.last.as_ref().is_some_and(|(_, recipients)| !recipients.excluded.is_empty())
     }
 
-    /// Whether a restricted message may just have reached an excluded reader.
+    /// Whether a restricted message may just have reached an excluded reader. The bridge cannot exclude a reader that
+    /// shares its datagrams with an included one, or whose datagrams the bridge cannot read.
     pub(super) fn has_leaked(&self, now: Time, writer: &dyn Writer) -> bool {
         let Some((restricted, recipients)) = &self.last else { return false };
-        now - *restricted < 2 * ANNOUNCEMENT_DELAY
-            && recipients
-                .excluded
-                .iter()
-                .any(|reader| recipients.reaches(reader) || writer.route(reader) != Route::Visible)
+        let is_reached = |reader| recipients.reaches(reader) || writer.route(reader) != Route::Visible;
+        now - *restricted < RELAY_DELAY && recipients.excluded.iter().any(is_reached)
     }
 }

@@ -1,4 +1,9 @@
-//! One message on its way through the queues: how it may be sent, and where it has gone.
+//! The state of one message while Fast DDS sends it.
+//!
+//! The bridge creates a [`Transmission`] before it writes a message to DDS. Fast DDS then cuts the message into
+//! datagrams, and the [send queues](super::SendQueues) record each address that the datagrams go to. If the queue of an
+//! address is too far behind, that address skips whole messages. Afterwards the bridge asks [`Transmission::skipped`]
+//! how many messages each remote reader has missed in this way, and reports the loss.
 
 use super::path::{Depth, PathKey, MAX_DATAGRAM};
 use super::rtps;
@@ -18,20 +23,21 @@ pub(crate) struct GoodLinks {
 #[derive(Default)]
 pub(crate) struct Transmission {
     pub(super) destinations: Vec<Destination>,
-    /// The number of a topic's message. A host may miss such a message if its link is far behind.
+    /// The sequence number of a topic's message. `None`: it is no such message, and is never skipped.
     pub(super) sequence: Option<u64>,
-    /// `None`: no message replaces another, or the send queues cannot tell which one.
+    /// The KEEP_LAST depth. `None`: no message replaces another, or the send queues cannot tell which one.
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
-    /// The last message that a host was asked to stop waiting for.
+    /// The highest sequence number that the bridge has told a host not to wait for, because that host has skipped it.
     pub(crate) given_up: u64,
 }
 
+/// One address and port that the message goes to.
 pub(super) struct Destination {
     pub(super) path: PathKey,
     pub(super) port: u16,
     pub(super) writer: Guid,
-    /// The messages that the host misses because of this one, or this one itself.
+    /// The sequence numbers that were dropped from the host's queue to make room. They may include this message.
     pub(super) skipped: Vec<u64>,
     /// `None`: this destination gets short datagrams.
     pub(super) coalescer: Option<Coalescer>,
@@ -42,21 +48,31 @@ impl Transmission {
         Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, given_up: 0 }
     }
 
-    /// How many messages a peer with these `addresses` misses because of this message, with one of the addresses. A
-    /// message is missed only if it was skipped on all of them. If the peer's path is unknown (no addresses, multicast,
-    /// or a local port), the path with the most skipped messages counts.
+    /// How many messages a peer with these `addresses` misses because of this message, and one of the addresses. A peer
+    /// with several links misses a message only if it was skipped on all of them.
     pub(crate) fn skipped(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<(IpAddr, u64)> {
-        let is_of_peer = |it: &&Destination| addresses.is_none_or(|addresses| addresses.contains(&it.path.host));
-        let mut paths: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();
-        if paths.is_empty() {
-            paths.extend(self.destinations.iter().filter(|it| it.path.host.is_multicast()));
-        }
-        if addresses.is_none() || paths.iter().all(|it| it.path.host.is_multicast() || it.path.local_port.is_some()) {
-            paths = Vec::from_iter(paths.into_iter().max_by_key(|it| it.skipped.len()));
-        }
-        let first = paths.first()?;
-        let count = first.skipped.iter().filter(|number| paths.iter().all(|it| it.skipped.contains(number))).count();
+        let routes = self.routes_to(addresses);
+        let first = routes.first()?;
+        let is_skipped_on_all = |sequence: &&u64| routes.iter().all(|route| route.skipped.contains(sequence));
+        let count = first.skipped.iter().filter(is_skipped_on_all).count();
         (count > 0).then_some((first.path.host, count as u64))
+    }
+
+    /// The destinations that lead to a peer. If the bridge cannot tell which they are, it assumes the one that has
+    /// skipped the most. That is so if the peer's addresses are unknown, with multicast, and for a peer on this
+    /// computer.
+    fn routes_to(&self, addresses: Option<&HashSet<IpAddr>>) -> Vec<&Destination> {
+        let is_of_peer = |it: &&Destination| addresses.is_none_or(|addresses| addresses.contains(&it.path.host));
+        let mut routes: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();
+        if routes.is_empty() {
+            routes.extend(self.destinations.iter().filter(|it| it.path.host.is_multicast()));
+        }
+        let is_shared = |it: &&Destination| it.path.host.is_multicast() || it.path.local_port.is_some();
+        if addresses.is_none() || routes.iter().all(is_shared) {
+            let worst = routes.into_iter().max_by_key(|it| it.skipped.len());
+            return Vec::from_iter(worst);
+        }
+        routes
     }
 }
 

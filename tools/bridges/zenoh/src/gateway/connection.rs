@@ -314,7 +314,7 @@ impl<'a> Connection<'a> {
         let not_zenoh = || because("it does not speak Zenoh; if it uses TLS, write tls/ before the address");
         let inspection = state.inspector.inspect(direction, batch).ok_or_else(not_zenoh)?;
         let (was_refused, has_rules) = (state.handshake.is_refused, state.inspector.has_rules());
-        for step in inspection.steps {
+        for step in inspection.link_control {
             state.handshake.on_step(direction, step, self.setup.links, |it| self.setup.peer.may_replace(it), has_rules);
         }
         if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {

@@ -1,6 +1,11 @@
 //! Checks each Zenoh message of one link against the quotas and the allow and deny rules. What passes becomes packets
 //! for the send queue, each marked with its priority and with whether it may be dropped or sent over UDP.
 //!
+//! Zenoh writes [batches](super::batch). A batch has frames with short messages, or fragments of a long message.
+//! [`Inspector::inspect`] takes a batch apart, and [`Inspector::admit`] decides on each message. The messages of a
+//! *feed*, the stream of one publisher between two bridges, are marked: feeds have their own flow control, and may use
+//! UDP.
+//!
 //! A hub (a bridge through which other computers connect) drops a message that exceeds the `message` quota together
 //! with the short messages in the same frame. A link can reach twice its `entities` quota if remote publishers offer
 //! messages before they are announced.
@@ -43,18 +48,23 @@ pub(crate) type Filter = Box<dyn FnMut(Direction, Subject<'_>) -> bool + Send + 
 pub(super) struct Inspection {
     pub(super) packets: Vec<Packet>,
     /// Zenoh's own messages that manage the link: the handshake, keep-alives and the close.
-    pub(super) steps: Vec<TransportBody>,
+    pub(super) link_control: Vec<TransportBody>,
+    /// The quotas that the peer has exceeded.
     pub(super) excesses: Vec<Excess>,
     pub(super) has_declaration: bool,
     pub(super) has_token: bool,
 }
 
+/// A message that may pass.
+#[derive(Clone, Copy)]
+struct Admitted {
+    is_feed: bool,
+}
+
 /// What happens to the fragments of a message.
 enum Handling {
     /// Each fragment passes as it arrives.
-    Passes {
-        is_feed: bool,
-    },
+    Passes(Admitted),
     /// The fragments are held until the whole message can be checked.
     Waits(Vec<Batch>, ZBuf),
     Dropped,
@@ -64,14 +74,21 @@ enum Handling {
 struct Unfinished {
     handling: Handling,
     head: Option<Head>,
-    first: ZSlice,
+    first_payload: ZSlice,
     bytes: usize,
-    /// The number of the last fragment.
-    last: u32,
+    last_sequence: u32,
+}
+
+impl Unfinished {
+    /// Whether `fragment` is the next one of this message. Zenoh's sequence numbers wrap around to 0.
+    fn continues_with(&self, fragment: &Fragment) -> bool {
+        fragment.ext_first.is_none() && (fragment.sn == self.last_sequence.wrapping_add(1) || fragment.sn == 0)
+    }
 }
 
 pub(super) struct Inspector {
     pub(super) keys: Keys,
+    /// The most bytes that a message from the peer may take on the wire.
     longest: usize,
     filter: Option<Filter>,
     /// By Zenoh channel: the direction, the priority, and whether it is reliable.
@@ -90,84 +107,98 @@ impl Inspector {
         for part in batch.parts()? {
             match part {
                 Part::Frame { header, at, messages } => {
-                    let (mut kept, mut is_feed, mut is_droppable) = (vec![batch.piece(at)], true, true);
+                    let mut kept = vec![batch.piece(at)];
+                    // These describe the frame, so they hold only if they hold for each of its messages.
+                    let mut is_feed = true;
+                    let mut is_droppable = true;
                     for (message, at) in messages {
                         let admitted = self.admit(direction, &message, &mut out);
-                        kept.push(match (admitted, &message.body) {
-                            (Some(_), _) => batch.piece(at),
-                            (None, NetworkBody::Request(request)) => unanswerable(request.id).into(),
-                            (None, _) => continue,
-                        });
+                        if admitted.is_some() {
+                            kept.push(batch.piece(at));
+                        } else if let NetworkBody::Request(request) = &message.body {
+                            kept.push(unanswerable(request.id).into());
+                        } else {
+                            continue;
+                        }
                         is_droppable &= matches!(message.body, NetworkBody::Push(_)) && message.is_droppable();
-                        is_feed &= admitted == Some(true);
+                        is_feed &= admitted.is_some_and(|admitted| admitted.is_feed);
                     }
-                    let (priority, loss) = (header.ext_qos.priority(), Loss::of_whole(is_droppable));
-                    let is_datagram = is_feed && header.reliability == Reliability::BestEffort;
                     // The first piece is only the frame's header.
                     if kept.len() > 1 {
-                        out.packets.push(Packet { batch: batch.select(&kept), priority, loss, is_feed, is_datagram });
+                        out.packets.push(Packet {
+                            batch: batch.select(&kept),
+                            priority: header.ext_qos.priority(),
+                            loss: Loss::of_whole(is_droppable),
+                            is_feed,
+                            is_datagram: is_feed && header.reliability == Reliability::BestEffort,
+                        });
                     }
                 }
                 Part::Other(TransportBody::Fragment(fragment), at) => {
-                    self.fragment(direction, fragment, batch.select(&[batch.piece(at)]), &mut out);
+                    self.inspect_fragment(direction, fragment, batch.select(&[batch.piece(at)]), &mut out);
                 }
-                Part::Other(step, at) => {
+                Part::Other(control, at) => {
                     // The close message gets the lowest priority, so that it cannot overtake the last messages.
-                    let is_end = matches!(step, TransportBody::Close(_));
+                    let is_end = matches!(control, TransportBody::Close(_));
                     let priority = if is_end { Priority::Background } else { Priority::Control };
                     out.packets.push(Packet::plain(batch.select(&[batch.piece(at)]), priority));
-                    out.steps.push(step);
+                    out.link_control.push(control);
                 }
             }
         }
         Some(out)
     }
 
-    fn fragment(&mut self, direction: Direction, fragment: Fragment, batch: Batch, out: &mut Inspection) {
+    /// Checks one fragment of a long message. `batch` contains only that fragment.
+    fn inspect_fragment(&mut self, direction: Direction, fragment: Fragment, batch: Batch, out: &mut Inspection) {
         let priority = fragment.ext_qos.priority();
         let channel = (direction, priority, fragment.reliability == Reliability::Reliable);
-        let follows = |partial: &Unfinished| fragment.sn == partial.last.wrapping_add(1) || fragment.sn == 0;
-        let partial =
-            self.unfinished.remove(&channel).filter(|partial| fragment.ext_first.is_none() && follows(partial));
-        let is_first = partial.is_none();
+        let begun = self.unfinished.remove(&channel).filter(|message| message.continues_with(&fragment));
+        let is_first = begun.is_none();
         let may_be_datagram = priority == Priority::RealTime && fragment.reliability == Reliability::BestEffort;
         if is_first && may_be_datagram && fragment.ext_first.is_none() {
             // An earlier fragment was lost.
             return;
         }
-        let mut message = partial.unwrap_or_else(|| self.begin(direction, &fragment, out));
+        let mut message = begun.unwrap_or_else(|| self.begin(direction, &fragment, out));
         message.bytes += batch.bytes().len();
-        message.last = fragment.sn;
-        if direction == Direction::In && message.bytes > self.longest && !matches!(message.handling, Handling::Dropped)
-        {
+        message.last_sequence = fragment.sn;
+        let is_too_long = direction == Direction::In && message.bytes > self.longest;
+        if is_too_long && !matches!(message.handling, Handling::Dropped) {
             out.excesses.push(Excess::Message);
             message.handling = Handling::Dropped;
         }
+
         let first_loss = Loss::of_whole(message.head.as_ref().is_some_and(|head| head.is_droppable));
-        let packet = |batch, is_first, is_feed| {
+        let packet = |batch, is_first, Admitted { is_feed }| {
             let loss = if is_first { first_loss } else { Loss::WithFirstFragment };
             Packet { batch, priority, loss, is_feed, is_datagram: is_feed && may_be_datagram }
         };
-        let before = out.packets.len();
+        let packets_before = out.packets.len();
         match &mut message.handling {
-            Handling::Passes { is_feed } => out.packets.push(packet(batch, is_first, *is_feed)),
+            Handling::Passes(admitted) => out.packets.push(packet(batch, is_first, *admitted)),
             Handling::Waits(batches, bytes) => {
                 batches.push(batch);
                 bytes.push_zslice(fragment.payload);
                 let whole = if fragment.more { None } else { assemble(bytes, fragment.reliability) };
-                if let Some(is_feed) = whole.and_then(|whole| self.admit(direction, &whole, out)) {
-                    out.packets
-                        .extend(batches.drain(..).enumerate().map(|(at, batch)| packet(batch, at == 0, is_feed)));
+                if let Some(admitted) = whole.and_then(|whole| self.admit(direction, &whole, out)) {
+                    for (index, batch) in batches.drain(..).enumerate() {
+                        out.packets.push(packet(batch, index == 0, admitted));
+                    }
                 }
             }
             Handling::Dropped => {}
         }
-        if fragment.more && fragment.ext_drop.is_none() {
+
+        let has_ended = !fragment.more || fragment.ext_drop.is_some();
+        let has_passed = out.packets.len() > packets_before;
+        if !has_ended {
             self.unfinished.insert(channel, message);
-        } else if out.packets.len() == before {
+        } else if !has_passed {
             let header = FrameHeader { reliability: fragment.reliability, sn: fragment.sn, ext_qos: fragment.ext_qos };
-            let substitute = self.substitute(direction, &message, header, out);
-            out.packets.extend(substitute.map(|bytes| Packet::plain(Batch::of_message(&header, &bytes), priority)));
+            if let Some(bytes) = self.substitute(direction, &message, header, out) {
+                out.packets.push(Packet::plain(Batch::of_message(&header, &bytes), priority));
+            }
         }
     }
 
@@ -190,10 +221,11 @@ impl Inspector {
         }
         let bytes = match head.reply_to {
             Some(request) => error_reply(request, head.key.clone(), header.ext_qos.priority(), TOO_LONG),
-            None => without_payload(&message.first)?,
+            None => without_payload(&message.first_payload)?,
         };
-        let is_feed = self.admit(direction, &assemble(&bytes.clone().into(), header.reliability)?, out)?;
-        (is_feed || head.reply_to.is_some()).then_some(bytes)
+        let replacement = assemble(&bytes.clone().into(), header.reliability)?;
+        let admitted = self.admit(direction, &replacement, out)?;
+        (admitted.is_feed || head.reply_to.is_some()).then_some(bytes)
     }
 
     /// Decides at the first fragment what happens to a long message. Without rules, only the key of a sample, query or
@@ -201,19 +233,21 @@ impl Inspector {
     fn begin(&self, direction: Direction, first: &Fragment, out: &mut Inspection) -> Unfinished {
         let head = Head::of(&first.payload);
         let handling = match &head {
-            Some(head) if !self.has_rules() => resolve_key(&self.keys, direction, &head.key, out)
-                .map_or(Handling::Dropped, |key| Handling::Passes { is_feed: is_address(&key) }),
+            Some(head) if !self.has_rules() => match resolve_key(&self.keys, direction, &head.key, out) {
+                Some(key) => Handling::Passes(Admitted { is_feed: is_address(&key) }),
+                None => Handling::Dropped,
+            },
             _ => Handling::Waits(Vec::new(), ZBuf::empty()),
         };
-        Unfinished { handling, head, first: first.payload.clone(), bytes: 0, last: 0 }
+        Unfinished { handling, head, first_payload: first.payload.clone(), bytes: 0, last_sequence: 0 }
     }
 
     pub(super) fn has_rules(&self) -> bool {
         self.filter.is_some()
     }
 
-    /// Checks a message, and returns whether it is a frame of a feed. `None`: the message does not pass.
-    fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Inspection) -> Option<bool> {
+    /// Checks a message against the rules and the quotas. `None`: the message does not pass.
+    fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Inspection) -> Option<Admitted> {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = resolve_key(&self.keys, direction, key, out)?;
         if let Some(filter) = &mut self.filter {
@@ -226,12 +260,12 @@ impl Inspector {
                 let key = key.into_owned();
                 self.count(direction, &message.body, &key, out)
             }
-            _ => Some(is_address(&key)),
+            _ => Some(Admitted { is_feed: is_address(&key) }),
         }
     }
 
-    /// Counts a declaration or interest against the quotas. Returns like `admit`, so never `Some(true)`.
-    fn count(&mut self, direction: Direction, body: &NetworkBody, key: &str, out: &mut Inspection) -> Option<bool> {
+    /// Counts a declaration or interest against the quotas. `None`: it exceeds one.
+    fn count(&mut self, direction: Direction, body: &NetworkBody, key: &str, out: &mut Inspection) -> Option<Admitted> {
         let verdict = match (body, direction) {
             (NetworkBody::Declare(declare), _) => {
                 out.has_declaration = true;
@@ -243,7 +277,11 @@ impl Inspector {
             }
             _ => Ok(()),
         };
-        verdict.map_err(|excess| out.excesses.push(excess)).ok().map(|()| false)
+        if let Err(excess) = verdict {
+            out.excesses.push(excess);
+            return None;
+        }
+        Some(Admitted { is_feed: false })
     }
 }
 
@@ -255,8 +293,13 @@ fn resolve_key<'a>(
     out: &mut Inspection,
 ) -> Option<std::borrow::Cow<'a, str>> {
     let key = keys.resolve(direction, key)?;
-    let verdict = if direction == Direction::In { keys.check(&key) } else { Ok(()) };
-    verdict.map_err(|excess| out.excesses.push(excess)).ok().map(|()| key)
+    if direction == Direction::In {
+        if let Err(excess) = keys.check(&key) {
+            out.excesses.push(excess);
+            return None;
+        }
+    }
+    Some(key)
 }
 
 fn key_of(body: &NetworkBody) -> Option<&WireExpr<'static>> {
