@@ -15,7 +15,7 @@ use std::collections::{BTreeSet, HashSet};
 /// packets. DDS does not announce a depth, and frees a request or response when it is acknowledged.
 pub(crate) const CALL_DEPTH: u32 = 1000;
 
-/// A local node or endpoint that crosses.
+/// A local node or endpoint that *crosses* the bridge: it gets a mirror on DDS.
 #[derive(Clone)]
 pub(crate) enum Export {
     /// With its namespace on DDS.
@@ -74,6 +74,7 @@ impl Exports {
         let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);
         let candidates =
             others.filter(|entry| !is_bridge_node(entry) && remote_identity(entry).is_none_or(is_forwarded));
+        // All publishers start as hidden. `outwards` applies the user's rules, and the loop removes those that pass.
         exports.hidden = entries.iter().filter(|entry| entry.kind == Kind::Publisher).map(|entry| entry.gid).collect();
         let bridges: HashSet<u64> = entries.iter().filter(|it| is_bridge_node(it)).map(|it| it.ctx_id).collect();
         for (entry, node) in view.outwards(candidates, &mut exports.refused) {

@@ -1,7 +1,10 @@
 //! The receiving end of a feed. [`crate::frame`] describes the protocol.
 //!
-//! The receiver publishes entries in order, and confirms them with receipts. After a gap, a late frame, or a message
-//! for which shared memory has no room, it sends Asks until the sender offers a new round.
+//! The sender *offers* the feed, which begins a *round*: one attempt to run the feed. The receiver accepts, publishes
+//! the *entries* (messages and stream events) in order, and confirms them with receipts. After a gap, a late frame, or
+//! a message for which shared memory has no room, it sends `Ask` frames until the sender offers a new round.
+//!
+//! A position has two counters: `number` counts the feed's entries, and `sequence` the remote publisher's messages.
 
 use crate::delivery::{Arrival, Delivery, StreamInfo};
 use crate::frame::{Accept, Entry, Extension, Feedback, FrameBody, Id, Item, Offer, Receipt, Timing, MAX_READERS};
@@ -46,6 +49,7 @@ const MAX_HELD_BYTES: usize = 32 << 20;
 enum State {
     /// No subscription matches, or the sender has no feed.
     Idle,
+    /// The receiver waits for an offer, and publishes no entries.
     Asking,
     Open,
 }
@@ -62,6 +66,7 @@ pub struct ReceiveLimits {
 /// Receives the stream of one remote publisher.
 pub struct FeedReceiver<S: Sink> {
     round: u32,
+    /// When `poll` has something to do. `Time::default()` is in the past, and so means at once.
     due: Option<Time>,
     /// The proxy. `None`: the remote publisher has left.
     sink: Option<S>,
@@ -72,6 +77,7 @@ pub struct FeedReceiver<S: Sink> {
     state: State,
     delivery: Delivery,
     held: Held<S>,
+    /// The pause before the next Ask, if a message finds no room.
     retry: Duration,
     /// When the last Ask was sent, if no offer has been accepted since.
     asked: Option<Time>,
@@ -79,14 +85,17 @@ pub struct FeedReceiver<S: Sink> {
     transit: Transit,
     /// The sender reports the liveliness of the publisher.
     gets_heartbeats: bool,
+    /// The last entries were refused because they arrived too late.
     was_late: bool,
     /// Answers go as datagrams if the sender's last frame came that way.
     pub answer_lane: Lane,
+    /// The last receipt that was sent. `poll` does not send an equal one again.
     confirmed: Option<Receipt>,
     unconfirmed_bytes: u64,
     poll_interval: Duration,
 }
 
+/// The subscriptions that do not want every message, each with what it wants instead.
 fn demands(readers: &[LocalSubscription]) -> impl Iterator<Item = (Id, &Demand)> {
     readers.iter().filter_map(|reader| Some((reader.id, reader.demand.as_ref()?)))
 }
@@ -167,6 +176,7 @@ impl<S: Sink> FeedReceiver<S> {
         self.delivery.sequence()
     }
 
+    /// Starts over for the stream `stream_info`. Replaces the proxy if it has had entries or is a work queue.
     fn renew(&mut self, stream_info: StreamInfo) {
         let before = std::mem::replace(&mut self.delivery, Delivery::new(stream_info));
         self.held = Held::new();
@@ -252,6 +262,7 @@ impl<S: Sink> FeedReceiver<S> {
         let mut traffic = Traffic::default();
         let mut end = 0usize;
         let mut ages = timing.into_iter().flat_map(|it| &it.ages);
+        // Ignore frames of recent earlier rounds, and refuse all other frames that are not current or are late.
         if self.state == State::Open && (1..=OVERTAKEN_ROUNDS).contains(&self.round.wrapping_sub(round)) {
             return traffic;
         }
@@ -269,6 +280,7 @@ impl<S: Sink> FeedReceiver<S> {
         if let (Some(timing), Some(sink)) = (timing, &mut self.sink) {
             traffic += self.delivery.count_lost_upstream(now, sink, &self.readers, &timing.lost_upstream);
         }
+        // The frame is accepted. Work out the rules that apply to all its entries.
         let may_skip = timing.is_some_and(|timing| timing.may_skip);
         self.was_late = false;
         let max_age = least([span(self.qos.lifespan), self.limits.max_age, timing.and_then(|timing| timing.max_age)]);
@@ -280,6 +292,7 @@ impl<S: Sink> FeedReceiver<S> {
         let transit_time = timing.filter(|_| has_age_limit).map_or(Duration::ZERO, |timing| now - timing.sent);
         for entry in entries {
             let Some(dropped) = self.missing_before(entry, may_skip) else { break };
+            // The messages are contiguous in the payload. `at` is this one's range, unless the message is too old.
             let mut at = None;
             let mut age = None;
             if let Item::Message { length, source_timestamp, is_history } = entry.item {
@@ -292,6 +305,7 @@ impl<S: Sink> FeedReceiver<S> {
                 end = start.saturating_add(length);
                 at = (!is_old).then_some(start..end);
             }
+            // The sender leaves out the bytes of a message that `self.held` has from an earlier round.
             let lacks_bytes = at.as_ref().is_some_and(|at| at.end > S::length(payload));
             let held = if lacks_bytes { self.held.get(entry.position.sequence) } else { None };
             let (payload, at) = held.as_ref().map_or((payload, at), |(payload, at)| (payload, Some(at.clone())));
@@ -321,6 +335,7 @@ impl<S: Sink> FeedReceiver<S> {
             self.ask();
             return None;
         };
+        // The sender allows gaps. Ignore an old entry, and count the messages between the last entry and a newer one.
         let own = u64::from(matches!(entry.item, Item::Message { .. }));
         (next.number > last.number).then(|| next.sequence.saturating_sub(last.sequence).saturating_sub(own))
     }
@@ -378,8 +393,8 @@ impl<S: Sink> FeedReceiver<S> {
         }
     }
 
-    /// Whether the sender may still have entries, or may still wait for a receipt. A sender that is done answers the
-    /// next frame with `Closed`.
+    /// Whether the sender may still have entries, or may still wait for a receipt. To find that out, this also makes
+    /// the next `poll` send a frame: a sender that is done answers that frame with `Closed`.
     pub fn expects_more(&mut self) -> bool {
         self.confirmed = None;
         self.due = Some(Time::default());
@@ -420,6 +435,7 @@ impl<S: Sink> FeedReceiver<S> {
         }
         let receipt = self.receipt().filter(|_| self.state == State::Open)?;
         let is_new = self.confirmed.as_ref() != Some(&receipt);
+        // Keep polling while subscriptions have messages to take, or work items are not acknowledged.
         if !receipt.behind.is_empty() || !receipt.open.is_empty() {
             self.poll_interval =
                 if is_new { self.poll_interval } else { MAX_POLL_INTERVAL.min(self.poll_interval * 5 / 4) };

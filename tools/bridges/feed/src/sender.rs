@@ -1,5 +1,10 @@
 //! The sending end of a feed: its rounds, its retries and its flow control. [`crate::frame`] describes the protocol,
 //! and `batcher` chooses the entries.
+//!
+//! The sender *offers* the feed, which begins a *round*: one attempt to run the feed. Once the receiver has accepted,
+//! the round is *open*: the sender transmits *entries* (messages and stream events), and receipts confirm them. A
+//! position has two counters: `number` counts the feed's entries, and `sequence` the publisher's messages. The *join
+//! point* of a remote subscription is the last message before that subscription joined.
 
 use crate::batcher::{Batch, Batcher, Capacity};
 use crate::filter::KeyOf;
@@ -60,6 +65,7 @@ pub struct FeedSender {
     offered: Option<Time>,
     /// The receiver's last answer to an offer had an impossible position. See `check_position`.
     had_impossible_position: bool,
+    /// The congestion window, with the frames that no receipt has confirmed yet.
     window: Window,
     uses_fallback: bool,
     /// The position that the receiver has confirmed. `None` before the first round.
@@ -72,7 +78,8 @@ pub struct FeedSender {
     heartbeat: Option<Heartbeat>,
     /// The publisher has sent nothing yet, so it may still become a work queue.
     is_unused: bool,
-    /// When to repeat the offer, or to send an empty entry that makes the receiver send a receipt.
+    /// When to repeat the offer, or to send an empty entry that makes the receiver send a receipt. `Time::default()` is
+    /// in the past, and so means at once.
     retry_at: Option<Time>,
     retry_interval: Duration,
 }
@@ -261,6 +268,7 @@ impl FeedSender {
                 if let Some(feedback) = feedback {
                     step.path.record_clock(step.now, feedback.now, self.window.sent_at(number));
                 }
+                // A position beyond what was sent needs a new round. A receipt older than the last one is ignored.
                 if number > self.batcher.number || sequence > step.stream.head() {
                     self.offer_again();
                 } else if self.arrived.is_none_or(|arrived| arrived.number <= number) {
@@ -272,6 +280,8 @@ impl FeedSender {
         Traffic::default()
     }
 
+    /// Opens the round that the receiver has accepted. If the `Accept` has a receipt, the feed continues after that
+    /// position. Otherwise the receiver has nothing, and the feed starts again with entry 1.
     fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, demands, held }: Accept) -> Traffic {
         let mut traffic = Traffic::default();
         if let Some(receipt) = receipt {
@@ -290,6 +300,7 @@ impl FeedSender {
             }
         } else {
             // Messages that were kept for a subscription which has left since must not go to a newer subscription.
+            // If `readers` is full, it may be incomplete, and all subscriptions count as present.
             let present =
                 step.join_points.iter().filter(|(reader, _)| readers.len() >= MAX_READERS || readers.contains(reader));
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return traffic };
@@ -369,6 +380,7 @@ impl FeedSender {
             let heartbeat = self.send_heartbeat(&step, out);
             return Ok(least([heartbeat, Some(*self.retry_at.get_or_insert(step.now + self.retry_interval))]));
         }
+        // The round is open. Fill one frame, as far as the window and the budget allow.
         step.limits.max_age = least([step.limits.max_age, self.feedback.and_then(|feedback| feedback.max_age)]);
         self.batcher.prepare(&mut step)?;
         self.window.reset_if_idle(step.now);
@@ -384,6 +396,7 @@ impl FeedSender {
         let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
         let expires = has_age_limit || self.heartbeat.is_some();
         let clock_due = step.path.stale_at().filter(|_| expires && self.feedback.is_some() && self.window.is_empty());
+        // Even without a message, send an empty entry: to report losses, or to get a receipt or the receiver's clock.
         let has_losses = self.batcher.upstream.has_unsent(step.stream);
         let needs_receipt =
             has_losses || (is_retry_due && self.awaits_a_receipt()) || clock_due.is_some_and(|due| due <= step.now);
@@ -406,6 +419,7 @@ impl FeedSender {
         Some(heartbeat.due())
     }
 
+    /// Offers the feed again as a work queue if the publisher has become one, which it can before its first message.
     fn detect_work_queue(&mut self, stream: &impl Stream) -> Result<()> {
         let is_due = self.is_unused && self.batcher.work.is_none() && (!self.is_open || stream.head() > 0);
         let queue = if is_due { stream.queue()? } else { None };
@@ -424,15 +438,20 @@ impl FeedSender {
         Transmit { extension: Some(Extension::Offer), lane: self.lane(), ..offer }
     }
 
+    /// Whether the receiver has yet to confirm something: a first entry, skipped messages, frames in flight, the
+    /// progress of lagging subscriptions, or work items.
     fn awaits_a_receipt(&self) -> bool {
         let has_skipped = self.arrived.is_none_or(|arrived| arrived.sequence != self.batcher.cursor.sequence);
         let is_open = !self.window.is_empty() || !self.behind.is_empty() || self.batcher.work.iter().any(Work::is_open);
         self.batcher.number == 0 || (has_skipped && !self.shares_work()) || is_open
     }
 
+    /// Turns a batch into a frame, chooses its lane, and adds it to the window.
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
         let Batch { entries, payload, ages, traffic, must_arrive } = batch;
         let (clock, limits) = (self.feedback.and(step.path.clock(step.now)), step.limits);
+        // A best-effort feed may tolerate gaps. `may_skip`: the receiver may take this frame even if earlier ones are
+        // lost. `may_be_lost`: this frame need not arrive. A datagram needs both, and must not overtake a long frame.
         let is_lossy = clock.is_some() && self.batcher.is_lossy(&limits);
         let may_skip = is_lossy && self.window.may_skip();
         let may_be_lost = is_lossy && !must_arrive;

@@ -7,7 +7,8 @@
 //! - The same publisher also reaches this computer through the Zenoh bridge, which has priority. The copy from DDS
 //!   stays queued until Zenoh has delivered the message. So if Zenoh fails, DDS can take over without a gap.
 //!
-//! Each local subscription has its own DDS reader, so one message may arrive once for each reader.
+//! Each local subscription has its own DDS reader, so one message may arrive once for each reader. A proxy publishes a
+//! new message only from its *primary readers*: those that skip no message which another reader will still get.
 
 use super::primary_readers::is_latched;
 use super::proxy::Proxy;

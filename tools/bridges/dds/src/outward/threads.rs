@@ -57,7 +57,7 @@ struct IdleTopics {
     context: Arc<Context>,
     wake_up: Arc<GuardCondition>,
     commands: Inbox<Command>,
-    /// Each with the time at which it has something to do.
+    /// Each topic with the time at which it has something to do. `Time::default()` is in the past, and means at once.
     topics: Vec<(Box<Topic>, Option<Time>)>,
 }
 
@@ -83,6 +83,7 @@ impl IdleTopics {
         }
     }
 
+    /// Updates a topic that is due. If it has messages to send (`is_behind`), it moves to a thread of its own.
     fn serve<'scope>(&mut self, mut topic: Box<Topic>, scope: &'scope Scope<'scope, '_>) {
         let updated = topic.update(now());
         if topic.has_ended {

@@ -1,4 +1,6 @@
-//! Creates and removes the proxies of remote nodes and endpoints, as their tokens appear and disappear.
+//! Creates and removes the proxies of remote nodes and endpoints, as their Zenoh liveliness tokens appear and
+//! disappear. A `key` is the text of a token. An entity with a `site()` is behind another rmw_shoal bridge, and one
+//! without runs on `rmw_zenoh_cpp`. An entity is *elsewhere* if another bridge of this domain has its proxy.
 //!
 //! An entity whose token has disappeared is *absent*. It may have been deleted, or only cut off by a lost link. Its
 //! proxy is kept until the bridge knows which, but a cut-off entity is given up after `--patience`.
@@ -34,7 +36,7 @@ const REDECLARATION_TIMEOUT: Duration = Duration::from_secs(6);
 const OTHER_BRIDGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Bridge {
-    /// Tokens of this domain's own entities are ignored.
+    /// Ends the absence of a known entity, or adds a new entity and its proxy. Ignores this domain's own tokens.
     pub(super) fn on_token_added(&mut self, key: &str) {
         if let Some(entity) = self.network.entities.get(key) {
             self.network.absent.remove(key);
@@ -70,6 +72,7 @@ impl Bridge {
         self.add_proxy(key);
     }
 
+    /// Marks the entity as absent if its proxy has to stay for a while (`lingers`), and otherwise removes it at once.
     pub(super) fn on_token_removed(&mut self, key: &str) {
         self.network.refused.remove(key);
         self.network.pending.remove(key);
@@ -149,6 +152,7 @@ impl Bridge {
             return None;
         }
         let cut_off = |since: Instant| (since.elapsed() >= self.options.patience).then_some(RemovalCause::CutOff);
+        // An entity on `rmw_zenoh_cpp` counts as cut off if a link was lost around or after its token's withdrawal.
         let Some(site) = entity.site() else {
             let lost = self.outbox.links.lost();
             let is_cut_off = lost.is_some_and(|lost| lost + LINGER > since);
@@ -208,6 +212,8 @@ impl Bridge {
             let humble = entity.token.endpoint.as_ref().filter(|_| entity.has_no_hash());
             let gets_hash =
                 humble.is_some_and(|old| self.exports.hash_for(old).is_some_and(|new| new != old.type_hash));
+            // For an `rmw_zenoh_cpp` subscription, `fitting_qos` weakens a QoS until it matches all local publishers.
+            // `must_weaken`: the proxy's QoS no longer matches. `may_recover`: the requested QoS gives another result.
             let differs = |old: &EndpointToken, qos| self.exports.fitting_qos(&old.name, qos) != old.qos;
             let must_weaken = entity.matches_any_qos().is_some_and(|(old, _)| differs(old, old.qos));
             let may_recover = entity.matches_any_qos().is_some_and(|(old, requested)| differs(old, requested));
@@ -219,6 +225,7 @@ impl Bridge {
             if may_recover && !gets_qos {
                 self.network.reconcile_at = least([self.network.reconcile_at, Some(Instant::now() + TICK)]);
             }
+            // `entity.node` is set while this bridge has the proxy. So either two bridges have a proxy, or none has.
             let changes_bridge = is_elsewhere == entity.node.is_some();
             if changes_bridge || ((gets_hash || gets_qos) && !is_elsewhere) {
                 changed.push(key.clone());
@@ -247,6 +254,7 @@ impl Bridge {
         }
     }
 
+    /// Creates an entity's proxy, unless another bridge has it, or this bridge has to wait before it creates one.
     fn add_proxy(&mut self, key: &str) {
         let (Some(entity), own) = (self.network.entities.get(key), self.member.context.id()) else { return };
         // A publisher's limits depend on the name of its bridge, and the token with that name may arrive later.
@@ -316,6 +324,7 @@ impl Bridge {
         Ok(())
     }
 
+    /// Creates the local publisher, and connects it to a feed, or to the plain Zenoh samples of `rmw_zenoh_cpp`.
     fn create_publisher_proxy(&mut self, key: &str, node: &Arc<Node>) -> Result<()> {
         let Some(entity) = self.network.entities.get(key) else { return Ok(()) };
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };

@@ -1,4 +1,8 @@
 //! Listens for peers and connects to them, and runs each new TCP stream as a link (see `connection`).
+//!
+//! Zenoh itself uses only Unix sockets, and the gateway joins each TCP stream to one of them. For a peer that connects,
+//! the gateway connects to the socket on which Zenoh listens. For each address to dial, Zenoh connects to a socket of
+//! the gateway. A `Port` is the UDP socket for a link's datagrams. An *obstacle* tells the user why an address fails.
 
 use super::connection::{self, Setup};
 use super::datagrams::Port;
@@ -96,6 +100,7 @@ impl Gateway {
         });
         let listeners = listeners.collect::<Result<Vec<_>>>()?;
         let no_socket = || failed("cannot make a socket in TMPDIR or /dev/shm");
+        // The Unix sockets: one for each address to dial (`locals`), and the one on which Zenoh listens.
         let folder = Folder::make().map_err(no_socket())?;
         let locals = runtime.block_on(async { (0..options.connect.len()).map(|it| folder.listen(it)).collect() });
         let (locals, mut handles): (Vec<_>, Vec<_>) = io::Result::map_err(locals, no_socket())?;
