@@ -1,4 +1,5 @@
-//! A run that has ended, and the files that it has left.
+//! A run that has ended, and the files that it has left. A *hold* is an injected delay or thread switch, which a seed
+//! chooses or a replay repeats.
 
 use crate::error::{Context, Error};
 use crate::folders::{Folders, EVENTS_FILE, OUTPUT_FILE};
@@ -42,6 +43,7 @@ impl Trial {
         self.folders.disk.join(OUTPUT_FILE)
     }
 
+    /// The run's exit status, and the lines of its output that may report a failure.
     pub fn digest(&self) -> Digest {
         Digest::read(&self.output_file(), self.outcome.status)
     }

@@ -27,7 +27,7 @@ const SIZES: usize = (MAX_SIZE / MIN_SIZE).ilog2() as usize + 1;
 const POOLS: usize = 4096;
 /// The objects of a pool have the numbers from 1 up to this one, which is excluded.
 const CAPACITY: usize = 4096;
-/// The region of a size begins at this many times that size.
+/// The region for objects of `size` bytes begins at `BASE + REGION * size`, and is `REGION * size` bytes long.
 const REGION: usize = POOLS * CAPACITY;
 /// Memory is mapped in blocks of this size, so that `mlockall` and core dumps skip the unused parts.
 const BLOCK: usize = 1 << 17;
@@ -104,6 +104,7 @@ fn map_block_of(address: usize) -> bool {
 
 fn allocate(size: usize) -> Option<usize> {
     let size = size.next_power_of_two().max(MIN_SIZE);
+    // `position` is the call site's offset in its page, and `SALT` comes from the seed.
     let index = (callers::position() ^ SALT.load(Relaxed) as usize) % POOLS;
     with_pool(size, index, |pool| {
         if pool.deleted != 0 {
@@ -112,6 +113,8 @@ fn allocate(size: usize) -> Option<usize> {
             [pool.deleted, _] = unsafe { (address as *mut [usize; 2]).replace([0; 2]) };
             return Some(address);
         }
+        // The objects 1, 2-3, 4-7, … of a pool each form a row. Counted in objects from the start of the region, the
+        // rows of one length begin at `POOLS * row_length`, and follow each other in the order of their pools.
         let number = pool.used + 1;
         let row_length = 1 << number.ilog2();
         let address = BASE + (REGION + (POOLS + index) * row_length + (number - row_length)) * size;
@@ -128,6 +131,7 @@ fn allocate(size: usize) -> Option<usize> {
 unsafe fn release(address: usize) {
     const MESSAGE: &[u8] = b"operator delete: double free detected\n";
     let size = size_of_pooled(address);
+    // Invert the formula of `allocate`: dividing the position by the row's length gives `POOLS + index`.
     let position = (address - BASE) / size - REGION;
     let index = (position >> (position / POOLS).ilog2()) - POOLS;
     // SAFETY: each object has room for two words.
@@ -170,7 +174,7 @@ fn function(address: &AtomicUsize) -> Option<Operator> {
     unsafe { transmute::<usize, Option<Operator>>(address.load(Relaxed)) }
 }
 
-/// The real function with this index in [`OPERATORS`].
+/// The real function with this index in [`OPERATORS`]. The first call also decides whether the pools are used.
 fn operator(index: usize) -> Option<Operator> {
     if !IS_RESOLVED.load(Acquire) {
         for (name, address) in OPERATORS.iter().zip(&REAL_OPERATORS) {

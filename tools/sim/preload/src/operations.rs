@@ -1,5 +1,6 @@
 //! Reports the operations of nodes and threads to the supervisor. To see what nodes do, this file replaces the
-//! functions of the RMW that rcl calls, and the timer functions of rcl.
+//! functions of the RMW that rcl calls, and the timer functions of rcl. The table at the end maps each replaced
+//! function to a hook, which calls the real function and reports. `ask` sends a request to the supervisor.
 
 use crate::idle::sleep_until;
 use crate::interpose::find_symbol;
@@ -14,10 +15,11 @@ use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 /// All arguments of these functions are pointers, and none has more than seven.
 type Arguments = [usize; 7];
 
-/// Whether the process may have a call for whose response nothing has waited yet.
+/// Whether the process may have a service call whose client has not been in an `rmw_wait` since the request.
 static HAS_NEW_CALLS: AtomicBool = AtomicBool::new(false);
 
-/// Reports an operation. The supervisor may delay the thread here.
+/// Reports an operation. The supervisor may answer with a directive, such as a delay: the thread executes it, and asks
+/// again. The last answer is the virtual time in ns that the thread has to sleep because of `--cost`.
 pub fn report(operation: Operation, [a, b, c]: [usize; 3]) {
     scheduling_point();
     let cost = loop {
@@ -93,6 +95,7 @@ unsafe fn create(real: &Real, arguments: Arguments, operation: Operation) -> usi
 }
 
 unsafe fn destroy(real: &Real, arguments: Arguments) -> usize {
+    // The second argument is the endpoint. A request without a node means that the endpoint is destroyed.
     ask(request::ENDPOINT, [arguments[1]]);
     // SAFETY: these are the caller's arguments.
     unsafe { real.status(arguments) }
@@ -114,7 +117,7 @@ unsafe fn call(real: &Real, arguments: Arguments) -> usize {
     status
 }
 
-/// `taken` and `info` are the indices of those arguments.
+/// `taken` and `info` are the indices of the arguments that point to the `taken` flag and to the message info.
 unsafe fn take(real: &Real, arguments: Arguments, operation: Operation, taken: usize, info: Option<usize>) -> usize {
     page().has_polled.store(true, Relaxed);
     // SAFETY: these are the caller's arguments. After a successful call, the flag and the info are valid, and each kind

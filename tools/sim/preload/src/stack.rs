@@ -33,9 +33,9 @@ impl Write for Text {
     }
 }
 
-/// Call this at the start of a program.
+/// Installs the handler of `STACK_SIGNAL`, if the run shows stacks. Call this at the start of a program.
 pub fn prepare() {
-    /// The run is over, so this may wait for the interpreter's lock for ever.
+    /// Sends the thread's stack. The run is over, so the handler may wait for Python's interpreter lock for ever.
     extern "C" fn on_signal() {
         IS_SHOWING.store(true, Relaxed);
         python::with_lock(|| show(None));
@@ -48,7 +48,7 @@ pub fn prepare() {
     }
 }
 
-/// The stack begins at a frame of Python, if one is given.
+/// Sends the stack: the Python frames as text, from `innermost` on if given, or without any, the return addresses.
 #[inline(never)]
 pub fn show(innermost: Option<Frame>) {
     let was_showing = IS_SHOWING.swap(true, Relaxed);

@@ -1,5 +1,8 @@
 //! Serves the calls with which threads, processes and programs start and end: `clone`, `execve` and `exit`.
 //!
+//! `Proceed` lets the kernel execute a call. The functions of `quiescence` then wait until the affected threads block
+//! in a call again, or are dead.
+//!
 //! A process that dies of a signal is not reported as a crash if its parent ignores SIGCHLD, or is a static program.
 
 use super::members::{Control, ThreadState};
@@ -95,8 +98,10 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     if given == Err(Errno::EINVAL) {
         world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
     }
+    // The answer has the descriptor in its lower half. The salt in its upper half varies the addresses of objects.
     let salt = world.members.process_of(id).inherited.salt >> 33;
     let answer = Answer::Value(given? | (salt << 32) as i64);
+    // The command that `shoal sim` has started continues at once. Any other program waits for its next turn.
     if world.members.thread(id).pid == world.command {
         return Ok(Step::Resume(answer));
     }
@@ -106,6 +111,7 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
 
 /// Stops supervising a program if this call shows that it lacks the preloaded library. Returns whether it was released.
 pub fn release_if_not_preloaded(world: &mut World, id: ThreadId, call: &Call) -> bool {
+    // A program that has the library makes these calls while it is being loaded, too.
     let is_loader_call = matches!(call.number, libc::SYS_set_robust_list | libc::SYS_getrandom | libc::SYS_mmap)
         || matches!(call.request(), Some(request::HELLO | request::EXEC_FAILED));
     if world.members.process_of(id).control != Control::Loading || is_loader_call {
@@ -135,6 +141,7 @@ pub fn serve_exit(world: &mut World, id: ThreadId, ends_process: bool) -> Served
     let pid = world.members.thread(id).pid;
     let ends_process = ends_process || world.members.threads_of(pid).count() == 1;
     if ends_process && world.members.would_interrupt_parent(pid) {
+        // Leave the call unserved, so that it is served again in the thread's next turn.
         world.members.thread(id).state = ThreadState::Arrived;
         world.scheduler.make_ready(id, world.now() + EXIT_PAUSE, Wake::Turn);
         return Ok(Step::NoAnswer);
@@ -149,6 +156,7 @@ pub fn serve_exit(world: &mut World, id: ThreadId, ends_process: bool) -> Served
     if ends_process {
         quiescence::await_process(world, pid, Restarts::ByHandlers);
     }
+    // The kernel has changed futex words for `pthread_join` and robust mutexes, so wake their waiters.
     futex::recheck(world, pid);
     Ok(Step::NoAnswer)
 }

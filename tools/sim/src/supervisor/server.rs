@@ -1,7 +1,11 @@
 //! Serves the calls of the thread whose turn it is: system calls, and requests of the preloaded library.
 //!
+//! Only one thread runs at a time. It blocks in each call until the supervisor answers. `Step::Resume` answers at once,
+//! and `Step::Park` ends the turn and keeps the answer for the thread's next turn.
+//!
 //! An ordinary call takes virtual time, enters the schedule's hash, and refills the thread's *fuel*: the number of
-//! scheduling points that it may pass before it calls again. *Instant* and *unrecorded* calls do none of that.
+//! scheduling points, such as clock readings, that it may pass before it calls again. *Instant* calls (`is_instant`)
+//! and *unrecorded* calls (`is_unrecorded`) do none of that.
 
 use super::config::RunConfig;
 use super::external_io::ExternalIo;
@@ -69,8 +73,10 @@ impl<'a> Server<'a> {
             _ => self.serve(world, id),
         };
         self.instant_calls = 0;
+        // Each pass answers one call, lets the thread run until its next call, and serves that call.
         while let Some(given) = answer {
             if self.instant_calls == 0 && !is_unrecorded(&world.members.thread(id).notification.call) {
+                // With a fuel of 1, the thread calls again at its next scheduling point.
                 let is_urgent = world.is_turn_ending || world.new_child != NewChild::None;
                 let fuel = if is_urgent { 1 } else { world.scheduler.fuel(id) };
                 world.page.fuel.store(fuel, Relaxed);
@@ -80,9 +86,11 @@ impl<'a> Server<'a> {
             world.restarted.clear();
             world.answer(id, given);
             if !quiescence::await_call(world, id) {
+                // The thread has died, stopped or left the schedule. Its death may have changed futex words.
                 futex::recheck(world, pid);
                 break;
             }
+            // The scheduler detects busy loops from the fuel that a thread has used.
             let readings = fuel.saturating_sub(world.page.fuel.load(Relaxed));
             world.scheduler.load(id).count_readings(readings, world.page.has_polled.swap(false, Relaxed));
             // The kernel may execute these calls, and then the turn cannot end after them. So yield before the call.
@@ -108,6 +116,7 @@ impl<'a> Server<'a> {
         }
         if self.instant_calls < MAX_INSTANT_CALLS && is_instant(world, id, &call) {
             self.instant_calls += 1;
+            // An instant futex call is a wake that finds no waiter.
             if call.number == libc::SYS_futex {
                 return Some(Answer::Value(0));
             }
@@ -127,6 +136,7 @@ impl<'a> Server<'a> {
             // A call that the kernel executes must proceed at once, because the supervisor has prepared for its
             // effects.
             Step::Resume(Answer::Proceed) => return Some(Answer::Proceed),
+            // Instant calls and operations keep the turn. Any other call ends the turn of a thread in a busy loop.
             Step::Resume(answer) if self.instant_calls > 0 => return Some(answer),
             Step::Resume(answer) if call.request() == Some(request::OPERATION) => return Some(answer),
             Step::Resume(answer) if !world.scheduler.interrupt_busy_loop(id, world.now()) => return Some(answer),
@@ -284,6 +294,7 @@ fn is_instant(world: &mut World, id: ThreadId, call: &Call) -> bool {
     }
 }
 
+/// Pauses a thread until the virtual time `until`. With 0, the other threads only run first.
 fn hold(world: &mut World, id: ThreadId, until: u64) -> Served {
     if until == 0 {
         world.scheduler.switch(id, world.now());
@@ -293,6 +304,7 @@ fn hold(world: &mut World, id: ThreadId, until: u64) -> Served {
     Ok(Step::Park(Answer::Value(0)))
 }
 
+/// Lets a thread wait until a time (argument 1) or an event (argument 2).
 fn idle(world: &mut World, id: ThreadId, call: &Call) -> Served {
     if world.members.thread(id).interrupted.take_if(|interrupted| interrupted == call).is_some() {
         return value(RESTARTED as i64);
