@@ -11,9 +11,9 @@
 //! Steps 2 to 5 are the [`Rank`]s. Within a rank, the oldest sample of the longest queue goes first. A queue is the
 //! samples of one [`Route`]: one sender and its addressees. Samples that QoS promises to deliver are never evicted.
 //!
-//! A sender that has only reached its share evicts less: the expendable samples of longer queues, once they have been
-//! unread for a second or their publisher has ended, and their older history if it would lose a sample of a higher
-//! rank itself.
+//! A sender that has only reached its share evicts less (`shorten_queues`), and only from queues longer than its own.
+//! It evicts their expendable samples, once those have been unread for a second or their publisher has ended. It evicts
+//! their older history only to keep a sample of a higher rank.
 //!
 //! Of a live publisher's samples below 32 KiB, others can evict only expired history, and a volatile publisher's
 //! samples of at least two pages beyond the first 64 KiB of a burst.
@@ -36,6 +36,7 @@ const FRESH_SAMPLE_NS: u64 = 1_000_000_000;
 
 /// A block that may be evicted.
 struct Candidate {
+    /// The owner's table of offered blocks. `entry` is the block's index in that table.
     offers: Rc<Offers>,
     entry: usize,
     offer: EvictableBlock,
@@ -46,6 +47,7 @@ struct Candidate {
 struct Queue {
     samples: VecDeque<(Rank, Candidate)>,
     bytes: u64,
+    /// The sender has ended.
     has_ended: bool,
 }
 
@@ -57,7 +59,7 @@ impl Queue {
         Some(if is_fresh { Rank::Queued } else { *rank })
     }
 
-    /// How many bytes may be evicted, so that another queue can keep a sample of rank `other`.
+    /// How many bytes of this queue may be evicted, so that another queue can keep a sample of the rank `other`.
     fn bytes_evictable_for(&self, other: Rank, idle_since: u64) -> u64 {
         let samples =
             self.samples.iter().enumerate().take_while(|(index, _)| self.is_evictable_for(*index, other, idle_since));

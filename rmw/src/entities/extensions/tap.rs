@@ -1,4 +1,5 @@
-//! What a tap needs to read every publisher of a topic from its first message.
+//! The methods of nodes and subscriptions that only a *tap* needs. A tap is how a recorder or viewer reads every
+//! publisher of a topic from its first message, whatever QoS the publisher offers. `shoal-client` implements it.
 
 use std::sync::Arc;
 

@@ -6,6 +6,10 @@
 //! While a bridge waits for a lost message, it publishes later ones twice: at once as [early
 //! copies](Relayed::as_early_copy), and again in order. Best-effort readers take the early copy, and reliable ones the
 //! other. All samples that a reader skips in these ways are *copies*, and do not count against its depth or bounds.
+//! The other samples are *wanted*. A `Fate` is the reason under which the reader counts a sample that it moves past.
+//!
+//! There are two numberings. A `u64` sequence number counts the samples in a local publisher's ring, as heads and
+//! watermarks do. The `u32` in `Relayed::sequence` is the origin's own number for the message, and wraps around.
 
 use std::collections::VecDeque;
 
@@ -95,6 +99,7 @@ impl DuplicateFilter {
     /// the calls of one scan, so that duplicates among unread samples are found too.
     fn fate_if_copy(&self, setup: &ReaderSetup, meta: &SlotMeta, previous: &mut Option<Relayed>) -> Option<Fate> {
         let Related::Relayed(marked) = Related::of_sample(meta) else { return None };
+        // Skip an early copy in a reliable reader, and history in a reader that wants none.
         let original = self.early_copy(marked);
         let is_for_others = original.is_some() && setup.qos.reliability != Reliability::BestEffort;
         let message = original.unwrap_or(marked);
@@ -102,6 +107,7 @@ impl DuplicateFilter {
         if is_for_others || (is_older && setup.start == Start::Now) {
             return Some(Fate::NotExpected);
         }
+        // Skip a message that an earlier unread sample already has, or that the reader has received.
         let is_unread =
             previous.is_some_and(|it| it.origin == message.origin && is_up_to(message.sequence, it.sequence));
         if is_unread || self.has(&message) {
@@ -143,6 +149,7 @@ impl DuplicateFilter {
     pub(super) fn skip_excess(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> u64 {
         let Some(head) = sources.head(&sources[index]) else { return 0 };
         let max_unread = sources.window.max_unread();
+        // First skip the overwritten samples, but none of the newest `max_unread`.
         let gone = (first_in_ring(sources, samples, &sources[index], head) - 1).min(head.saturating_sub(max_unread));
         if gone > sources[index].watermark() {
             sources.skip_to(index, gone);
@@ -150,6 +157,7 @@ impl DuplicateFilter {
         let mut fate_of = |sources: &Sources, sequence, previous: &mut Option<Relayed>| {
             self.fate_if_copy(&sources.setup, &samples.slot_of(sources, &sources[index], sequence)?, previous)
         };
+        // Then count the wanted samples, and skip from the oldest on until at most `max_unread` of them remain.
         let unread = sources[index].watermark() + 1..=head;
         let mut previous = None;
         let mut wanted = unread.clone().filter(|it| fate_of(sources, *it, &mut previous).is_none()).count() as u64;
@@ -195,19 +203,19 @@ impl DuplicateFilter {
         if remote().count() < 2 {
             return 0;
         }
-        let mut names = Vec::new();
+        let mut ids = Vec::new();
         for source in remote() {
             let mut previous = None;
             for sequence in source.watermark() + 1..=sources.head(source).unwrap_or(0) {
                 let Some(meta) = samples.slot_of(sources, source, sequence) else { continue };
                 let is_wanted = self.fate_if_copy(&sources.setup, &meta, &mut previous).is_none();
                 if let (true, Related::Relayed(relayed)) = (is_wanted, Related::of_sample(&meta)) {
-                    names.push((relayed.origin, relayed.sequence));
+                    ids.push((relayed.origin, relayed.sequence));
                 }
             }
         }
-        names.sort_unstable();
-        names.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
+        ids.sort_unstable();
+        ids.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
     }
 
     /// Remembers a sample that the user or a filter has received, if the sample came from another computer.

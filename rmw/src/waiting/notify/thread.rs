@@ -67,6 +67,7 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let mut phase = Phase::Scanning;
     while let Some(mut state) = notifier.lock_when_idle() {
         let call = finder.call_queue.next();
+        // Record how many of the calls that senders have deferred to this thread have begun.
         state.caught_up = finder.call_queue.caught_up().unwrap_or(state.caught_up);
         let due = if let Some(call) = call {
             let due = state.begin_if_still_set(call);
@@ -166,6 +167,7 @@ impl CallFinder<'_> {
         let mut round = Round::default();
         let deferred = self.notifier.state.lock().deferred;
         self.call_queue.begin_round(deferred, mono_ns());
+        // The lock is released during each count, so the entries may change. Hence the loop resumes by key.
         let mut next_key = 0;
         while let Some(mut state) = self.notifier.lock_when_idle() {
             let Some((&key, entry)) = state.entries.range(next_key..).find(|(_, entry)| is_chosen(entry)) else {

@@ -1,6 +1,7 @@
 //! Reads an MCAP file once from start to end, and collects its contents and its faults.
 //!
-//! Memory grows only with the schemas and channels. Messages of any size pass through a small buffer.
+//! `step` reads one record (a `Frame`) at a time. A chunk is judged only after the message indexes that follow it, in
+//! `finish_chunk`. Memory grows only with the schemas and channels. Messages of any size pass through a small buffer.
 
 use super::contents::{Contents, Ending, Faults};
 use super::frame::{self, Auxiliary, Inspection, SequentialReader, BUFFER_SIZE};
@@ -136,6 +137,7 @@ impl<'a> Scan<'a> {
         };
         self.source.skip_to(start)?;
         match found {
+            // The record was parsed as a header whatever its opcode is, because that byte may be the damaged one.
             Some((frame, Some(Record::Header(header)))) if has_magic || frame.opcode == op::HEADER => {
                 self.header = header;
                 self.source.skip_to(frame.end)?;
@@ -161,6 +163,7 @@ impl<'a> Scan<'a> {
             }
             Inspection::Truncated(opcode) => {
                 self.end = Some(at);
+                // No opcode, although a record's head fits: the rest of the file is zeros, as after a power cut.
                 let is_zeroed = opcode.is_none() && at + HEAD as u64 <= self.length;
                 if is_zeroed && self.unchecked_end == Some(at) {
                     self.faults.add(at, "the file ends with zeros, which may begin within the last message");

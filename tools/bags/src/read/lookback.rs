@@ -8,7 +8,7 @@
 //! In these cases the player has to read more of the bag, and starts more slowly:
 //!
 //! - A file is SQLite, has no index, or is compressed as a whole.
-//! - The bag has episodes, or was recorded by shoal 0.4 or older.
+//! - The bag has episodes (its clock was set back during the recording), or was recorded by shoal 0.4 or older.
 //! - A latched topic has keys or several publishers, or has a lifespan in a bag of shoal 0.5.0.
 
 use super::numbered::is_own;
@@ -42,7 +42,8 @@ impl Lookback {
         self.missing.is_empty()
     }
 
-    /// Searches a file. Call this for the later files first.
+    /// Searches a file. Call this for the later files first. `outline.earlier` lists the file's chunks that begin
+    /// before the start. `outline.repeated` has the offset of its first chunk, and how many repeated copies that has.
     pub(super) fn search(&mut self, source: &OpenMcap, outline: &Outline, channels: &Channels<'_>) {
         let is_own = is_own(&source.path);
         let start = channels.topics.start;
@@ -52,6 +53,7 @@ impl Lookback {
             let Some(missing) = self.missing.get_mut(&number) else { continue };
             let topic = &channels.topics.list[number];
             let replaced_before = if is_own {
+                // An own file stores each latched channel's depth, which applies unless the user has changed the QoS.
                 let Some(history) = outline.histories.get(channel) else { continue };
                 if !topic.has_recorded_qos() {
                     continue;
@@ -69,6 +71,7 @@ impl Lookback {
                 }
                 earliest(&counted)
             } else if outline.repeated.1 == 0 {
+                // A file of another recorder repeats nothing, so the count continues in the earlier files.
                 let counted = self.counted.entry(number).or_default();
                 counted.extend(count_back(source, outline.earlier.iter(), *channel, start, missing));
                 if *missing > 0 {
@@ -96,6 +99,7 @@ impl Lookback {
         for (topic, mut counted) in all {
             counted.sort_unstable();
             let mut missing = topics.list[topic].needed_before_start();
+            // Go back from the newest chunk of all tracks, until the history is full.
             for (time, count) in counted.into_iter().rev() {
                 missing = missing.saturating_sub(count);
                 if missing == 0 {

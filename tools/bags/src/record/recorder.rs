@@ -6,6 +6,9 @@
 //!
 //! The same loop runs a *black box*, which keeps only the last seconds and saves them when a node dies, and a *passive*
 //! recorder, whose subscriptions no node can see. Losses are stored in `custom_data`, a map in the bag's metadata.
+//!
+//! `Discovery` finds the topics in the graph, `Intake` takes their messages, and `Output` writes the messages to the
+//! bag. `Control` brings the requests of other threads. Start at `Recorder::record`.
 
 use super::black_box::BlackBox;
 use super::clock::wall_time;
@@ -140,6 +143,7 @@ impl Recorder {
         let mut end = self.record(on_event).unwrap_or_else(End::Failed);
         self.control.close();
         drop(server);
+        // Close the files even if an earlier step has failed. The report gets only one of the errors.
         let counted = self.count_losses(on_event).and(self.check_domain());
         let notes = self.notes();
         let closed = self.close_files(on_event);
@@ -244,6 +248,7 @@ impl Recorder {
             let round = self.plan_round(requests, &waiters);
             let outcome = self.run_round(round, on_event);
             self.publish_split_events(on_event);
+            // Answer the waiting threads even if the round has failed. After a flush, `sync` answers those that asked.
             let failure = outcome.as_ref().err().map(ToString::to_string);
             answer(&waiters.confirmations, failure.as_deref());
             if failure.is_none() && round.must_flush {
@@ -265,6 +270,7 @@ impl Recorder {
         // A passive recorder ignores lock-step: an older player would include it in the run, but never give it a turn.
         let step_state = if self.options.is_passive { StepState::Free } else { self.context.step_state() };
         requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
+        // `Held`: in a lock-step run, without the turn. `Running`: this thread has the turn.
         let must_flush = !waiters.flushes.is_empty();
         let is_urgent = requests.stop || must_flush || !waiters.confirmations.is_empty();
         self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
@@ -285,6 +291,7 @@ impl Recorder {
         }
         // Take messages before handling requests, so that a request does not affect messages sent before it.
         let has_taken = if round.may_take { self.intake.round(&mut self.output, on_event)? } else { false };
+        // The clock begins a new episode each time that it is set back.
         let was_reset = self.intake.clock.episode() != self.clock_resets;
         if round.is_urgent || round.requests.snapshot || was_reset || self.last_loss_count.elapsed() >= LOSS_PERIOD {
             self.count_losses(on_event)?;
@@ -487,6 +494,7 @@ impl Recorder {
     }
 }
 
+/// What one round of the loop has to do.
 #[derive(Clone, Copy)]
 struct Round {
     requests: Requests,

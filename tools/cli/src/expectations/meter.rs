@@ -58,7 +58,7 @@ pub struct Meter {
     queues: HashMap<SlotId, Queue>,
 }
 
-/// What a subscription had at the previous reading. The times are those at which messages were sent.
+/// A subscription's queue at the previous reading: when its newest taken and its oldest unread message were sent.
 #[derive(Clone, Copy, Default)]
 struct Queue {
     newest_taken: u64,
@@ -74,7 +74,8 @@ impl Queue {
             self.oldest_unread = oldest_unread;
         }
         self.newest_taken = stats.newest_taken;
-        // Ignore old takes, and latched messages that were sent before the subscription existed.
+        // Ignore old takes, and latched messages that were sent before the subscription was created (`stats.since`).
+        // The send time plus the age is the time of the take.
         let is_recent = stats.newest_taken.saturating_add(stats.last_age) >= since;
         let taken = (is_recent && stats.newest_taken > stats.since).then_some(stats.last_age);
         taken.max(self.oldest_unread.map(|time| now.saturating_sub(time)))
@@ -111,6 +112,7 @@ impl Transforms {
     }
 }
 
+/// The domain as one reading sees it. `names` has the full name of each node.
 struct View {
     observer: Observer,
     snapshot: Snapshot,
@@ -150,7 +152,7 @@ impl Meter {
         self.monitor.measure()
     }
 
-    /// Opens the domain again each time, because nodes may have removed it and created a new one.
+    /// Takes one reading. Opens the domain again each time, because nodes may have removed it and created a new one.
     pub fn read(&mut self, place: &place::Options) -> Result<Reading, Problem> {
         let observer = match place.observe() {
             Err(Problem::Observe(ObserveError::Nobody { .. })) => return Ok(Reading::default()),
@@ -172,6 +174,7 @@ impl Meter {
             // Read the clock first, so that the time spent on reading the rings does not count as silence.
             let now = Deadline::now().nanos();
             let senders = Vec::from_iter(publishers.iter().map(|publisher| view.sender(publisher)));
+            // Find the subscription with the oldest messages. Only takes within the last `MIN_SPAN` count.
             let since = self.start.max(now.saturating_sub(MIN_SPAN));
             let mut ages = Vec::new();
             let mut has_reader = false;
@@ -186,6 +189,7 @@ impl Meter {
                 queues.insert(reader.slot, queue);
             }
             let age = ages.into_iter().max_by_key(|(_, age)| *age);
+            // Add how old the data already was when it was sent, according to its `header.stamp`.
             let stamp_age = self.stamp_ages.entry(name.clone()).or_default();
             *stamp_age = view.stamp_age(&publishers).unwrap_or(*stamp_age);
             let age = age.map(|(node, age)| (node, age.saturating_add(*stamp_age)));

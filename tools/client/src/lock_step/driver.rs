@@ -214,6 +214,7 @@ impl LockStep {
         let timer = &mut StepTimer::new(self.options.timeout, is_stopped);
         for index in 0..self.members.len() {
             let member = &self.members[index];
+            // Give each application one more turn, at whose end it inspects its own threads for unfinished work.
             let (Some((last, _)), Some(cell)) = (member.last_turn, registry.turns().report_cell(member.index)) else {
                 continue;
             };
@@ -314,6 +315,7 @@ impl LockStep {
     fn run_round(&mut self, with_ignored: bool, timer: &mut StepTimer<'_>) -> Result<bool> {
         let registry = self.context.registry().clone();
         let mut has_given = false;
+        // Stays true if each context that got a turn still has unread messages afterwards.
         let mut is_stuck = true;
         for index in 0..self.members.len() {
             let member = &self.members[index];
@@ -331,10 +333,12 @@ impl LockStep {
         Ok(has_given)
     }
 
-    /// Sleeps for a moment, because contexts have finished their turns without taking all of their messages.
+    /// Sleeps for a moment, because contexts have finished their turns without taking all of their messages. Adds that
+    /// time to `unread_for` of the built-in inputs and those of idle contexts, so that they are ignored in the end.
     fn wait_for_unread(&mut self) {
         let before = Instant::now();
         std::thread::sleep(RETRY_DELAY);
+        // A longer sleep means that the player was stopped, which is no fault of a node.
         let slept = before.elapsed().min(MAX_GAP);
         let mut warnings = Vec::new();
         for member in &mut self.members {

@@ -9,7 +9,8 @@ use crate::domain::wakeup::unread_marks::arrived_key;
 use crate::reading::data_reader::setup::ReaderSetup;
 
 /// A reader's table of acknowledgements. The table is in shared memory, and tells each data writer how far the reader
-/// has read. Its entries are in the order of the reader's sources.
+/// has read. Its entries are in the order of the reader's sources (the data writers that it reads). A relay or a reader
+/// with a filter has a second entry for each source, under `arrived_key`. Those entries follow all first ones.
 pub(super) struct Acknowledgements {
     /// `None` until a data writer needs to know how far the reader has read.
     table: Option<AckTable>,
@@ -22,7 +23,7 @@ pub(super) struct Acknowledgements {
     cache: Cache,
 }
 
-/// Why a data writer may drop samples that the user has not taken. The second entry has the last such sample.
+/// What a source's second entry means. Up to that sample, the data writer may drop even what the user has not taken.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Arrival {
     /// The reader is a relay, and the samples have arrived on the other computer.
@@ -103,6 +104,7 @@ impl Acknowledgements {
         setup: &ReaderSetup,
         sources: &[Source],
     ) -> Result<(), NoMemory> {
+        // A source is postponed if the process lacked descriptors or memory to find its journal.
         let is_postponed = sources.iter().any(|source| matches!(source.journal, JournalLink::Postponed(_)));
         let (Some(table), Some(own)) = (&mut self.table, registry.graph().hot(setup.slot.index)) else {
             setup.set_must_retry(is_postponed);

@@ -1,6 +1,9 @@
 //! [`Topic`] groups the endpoints of one name into senders (publishers or clients) and readers (subscriptions or
 //! services). It reports a missing side, and each reader's problems. `is_asked` means that the user has asked about
 //! this name, so findings that are normal in a healthy robot are included.
+//!
+//! A reader's `Role` is `Node` for a part of the robot. The others are *watchers*: a `Viewer` such as RViz, or a `Tool`
+//! such as a recorder.
 
 use super::absent::MissingPeer;
 use super::mismatch::{ignores_its_own, is_match, obstacle};
@@ -117,7 +120,8 @@ impl<'a> Topic<'a> {
         let [sender, reader] = self.kind.kinds();
         let nodes = self.readers_in(Role::Node);
         if self.senders.is_empty() {
-            // A service without clients is normal.
+            // There are no senders. For a service that is normal. A sender that has ended is reported only on request,
+            // or if a reader is not a tool.
             let ends = if nodes.is_empty() { self.readers.clone() } else { nodes };
             if self.kind == TopicKind::Service || ends.is_empty() {
                 return None;
@@ -129,12 +133,14 @@ impl<'a> Topic<'a> {
         }
         let missing = self.missing(reader, self.senders.clone());
         if !nodes.is_empty() {
+            // Both sides exist, so only the death of one of several nodes is left to report.
             if !is_asked || self.kind == TopicKind::Service {
                 return None;
             }
             let of_readers = if self.is_about_readers { None } else { missing.one_of_several_died() };
             return of_readers.or_else(|| self.missing(sender, nodes).one_of_several_died());
         }
+        // There are senders, but no node of the robot reads.
         if is_asked || self.kind == TopicKind::Service {
             return missing.explained(is_asked).or_else(|| self.only_viewed()).or(Some(missing.unexplained()));
         }
@@ -184,6 +190,7 @@ impl<'a> Topic<'a> {
         if is_builtin(self.name) && (!is_asked || pairing.reader.is_tf_listener()) {
             return Vec::new();
         }
+        // First the senders that do not match, and then how the reader keeps up with those that do.
         let mut found: Vec<_> =
             self.senders_for(pairing.reader).filter_map(|sender| obstacle(sender, pairing.reader)).collect();
         if pairing.senders.is_empty() {
@@ -198,6 +205,7 @@ impl<'a> Topic<'a> {
             }
             ReaderState::Slow if self.is_background() => self.name.ends_with("/feedback"),
             _ if self.is_background() => false,
+            // Report a long wait only if work other than the reader's own callback is known to keep its thread busy.
             ReaderState::Late | ReaderState::TakesNewest => {
                 stages
                     .dominant_work
