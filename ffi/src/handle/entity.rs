@@ -21,7 +21,7 @@ use crate::programs::rclcpp::Grace;
 
 /// An entity that a context can own.
 pub trait ContextOwned: Any + Send + Sync {
-    /// Whether the entity must outlive a contexts context. That is so when the user still has a message on loan from
+    /// Whether the entity must outlive a finalized context. That is so when the user still has a message on loan from
     /// it, and when another thread is in one of its callbacks. Waiting for that callback could deadlock: it may need a
     /// lock of the thread that finalizes the context, such as that of the Python interpreter.
     fn is_in_use(&self) -> bool {

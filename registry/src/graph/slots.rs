@@ -32,8 +32,8 @@
 //! Release 0.1.0 keeps the publishers that closed last, whatever their QoS.
 //!
 //! A closed data writer beyond the budget (`memory::closed_budget`) is *dropped* nevertheless, by its owner or by a
-//! reaper. The writer stays if a reader without capability 7 has not read its samples. Until twice the budget is used,
-//! the writer also stays if a reader could not count its losses exactly.
+//! reaper. The writer stays if a reader that cannot count such losses (it lacks `Capability::Dropped`) has not read its
+//! samples. Until twice the budget is used, the writer also stays if a reader could not count its losses exactly.
 
 use crate::error::ClaimError;
 use crate::graph::entity::{Kind, Registration, SlotId};

@@ -1,4 +1,5 @@
-//! How a context notices that files of its domain were removed, and logs that.
+//! How a context notices and logs that files of its domain were removed, as systemd does at a logout. A process that
+//! starts afterwards (a *newcomer*) may create a second domain, and then does not see the old members (*survivors*).
 //!
 //! A context checks its files when it joins and when it sweeps. A process that finds a removal changes the header's
 //! *alert word* and wakes all contexts, which then check too. The word is only a hint and needs no memory ordering: a
@@ -62,10 +63,13 @@ impl<'a> FileCheck<'a> {
         }
     }
 
+    /// Checks the domain's directory, its registry and its lock file. `None`: nothing is wrong with them.
     fn find_removal(self) -> Option<Removal> {
         if self.registry.dir.is_lost() {
             return Some(if self.registry.dir.is_removed() { Removal::CutOff } else { Removal::Hidden });
         }
+        // Each member holds a *beacon*: a lock outside the domain's directory that identifies the member's lock file.
+        // The domain is split if a beacon shows a member with another lock file.
         let is_split = self.registry.beacon.sees_others();
         let has_registry = self.registry.map.file().is_some_and(|file| self.registry.dir.names_file(FILE, file));
         if has_registry && self.registry.lock.is_named(&self.registry.dir, LOCK) {
@@ -74,6 +78,7 @@ impl<'a> FileCheck<'a> {
         if self.registry.dir.is_denied() {
             return Some(Removal::Denied);
         }
+        // The registry or the lock file is gone. Newcomers can still join (`Unlinked`), unless a second domain exists.
         // A newcomer of an older release has no beacon, but creates a registry.
         let is_replaced = !has_registry && self.registry.dir.has(FILE);
         Some(if is_split || is_replaced || self.registry.dir.is_removed() {

@@ -3,9 +3,9 @@
 //! A reader pulls its samples. A data writer only sets a [mark](shoal_shm::unread); the reader then loads that writer's
 //! head from the registry, and reads its ring. History and live samples share one ring, so each sample comes once.
 //!
-//! A plain take uses four modules: `sources` tracks how far each data writer has been read, `take` chooses the next
-//! sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file has the
-//! lock and the basic calls, `state` has what the lock protects, and `extensions` has the calls of the extensions.
+//! A plain take uses four modules: `sources` tracks how far each data writer (a *source*) has been read, `take` chooses
+//! the next sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file
+//! has the lock and the basic calls, `state` has what the lock protects, and `extensions` has the extensions' calls.
 
 pub(crate) mod arrivals;
 pub(crate) mod bounds;
@@ -90,13 +90,17 @@ impl DataReader {
         }
         let mut state = ReaderState::new(queue);
         state.set_filter(filter)?;
+        // Find the topic's data writers, and decide how much history the reader gets from each.
         state.queue.scan().join();
         if state.queue.sources.has_remote {
             state.queue.sources.count_lost_on_the_way(sources::ALL_CLASSES);
         }
+        // Add the journals whose publishers have all gone. If a tool such as the recorder has several subscriptions of
+        // one topic (a *tap*), only the first one reads them.
         if is_subscription && setup.tap.earlier.is_empty() {
             orphaned_journals::add_all(&mut state.queue)?;
         }
+        // No data writer has marked the reader for the history, so tell the takes which sources to check.
         for index in 0..state.queue.sources.len() {
             state.queue.sources.activate_if_behind(index);
         }
@@ -175,6 +179,7 @@ impl DataReader {
         let ReaderSetup { context, slot, departures, shares_work, must_retry, .. } = &*self.setup;
         let registry: &Registry = context.registry();
         let Some(own) = registry.graph().hot(slot.index) else { return false };
+        // Unmap only if a context has left the domain since the last check.
         departures.refresh(registry.graph().departures(), || self.unmap_departed());
         !unread::is_idle(own.pending(), own.draining(), [shares_work, must_retry]) && self.has_data_slow()
     }

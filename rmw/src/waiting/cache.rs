@@ -50,8 +50,9 @@ const EARLIER_LISTS: usize = 3;
 /// has more entries than any earlier wait with this cache.
 pub struct WaitCache {
     doorbell: DoorbellId,
-    /// `None`: no entry is skipped.
+    /// The context's revision for which the entries are valid. `None`: no entry is skipped.
     revision: Option<u64>,
+    /// The process's count of destroyed handles at the last `forget`. If it has changed, a key may have been reused.
     destroyed_handles: u64,
     entries: Entries,
     /// Earlier lists, which are identified by their [`WaitCounts`]. The most recently used comes first.
@@ -138,6 +139,7 @@ impl WaitCache {
                 entries.reserve(total);
             }
         }
+        // Each swap moves one list a step back in `earlier`, and makes the list that it displaces the current one.
         if self.entries.counts() != WaitCounts::default() {
             for earlier in &mut self.earlier {
                 std::mem::swap(&mut self.entries, earlier);
@@ -154,7 +156,7 @@ impl WaitCache {
 ///
 /// Each method that sets entries gets their keys, and a function that looks up the entry with an index among these
 /// keys. It calls that function only for the positions that the cache does not have, and returns that function's first
-/// error.
+/// error. The lookup of an endpoint returns its `Anchor`: a weak reference that is stored in the endpoint's handle.
 pub struct CachedWait<'a> {
     cache: &'a mut WaitCache,
     mode: InterruptMode,
@@ -210,7 +212,8 @@ impl CachedWait<'_> {
                 reader.key = key;
                 reader.samples = None;
             }
-            // Skip the reader if a mark is all that can make it ready, and its senders already wake this thread.
+            // Skip the reader if a mark is all that can make it ready, and its senders already wake this thread. An
+            // earlier wait has recorded the first fact in the *idle stamp*: the reader's slot index, with the revision.
             match anchor.idle_stamp.read(revision).map(KnownCell::new) {
                 Some(cell) if words.cell(cell).doorbells() & doorbell != 0 => {
                     reader.skipped = Some((cell, anchor.to_ref(), wanted));
@@ -403,6 +406,7 @@ impl Items for CachedWait<'_> {
             if marks == 0 {
                 continue;
             }
+            // A mark does not prove that a take finds a sample. In doubt, the wait checks the reader under its lock.
             if reader.samples.as_ref().is_some_and(|samples| samples.surely_exist(context.registry(), marks)) {
                 cache.ready.push(position);
             } else {

@@ -144,7 +144,7 @@ enum Attempt<T> {
 /// The result of checking in `/proc` whether all other threads of the process sleep.
 enum SleepCheck {
     SomeAwake,
-    /// Has the schedule's change count from before the check, and the sleeping threads.
+    /// Has the schedule's change count from before the check, to detect an outdated result, and the sleeping threads.
     AllAsleep(u64, Vec<(ThreadId, Sleep)>),
 }
 
@@ -178,9 +178,11 @@ impl Gate {
         }
     }
 
+    /// Does what the schedule asks of this thread, until the thread may leave the gate or has to sleep. Before a turn
+    /// ends, the schedule may ask for a check that all other threads sleep, because a callback may still be running.
     fn try_pass<W: Waiter>(&self, registry: &Registry, waiter: &mut W) -> Attempt<W::Found> {
         let id = this_thread();
-        // Set if the previous iteration has made such a check.
+        // The result of that check, if the previous iteration has made one.
         let mut sleep_check = None;
         loop {
             let must_leave = waiter.must_leave();

@@ -97,6 +97,7 @@ impl BoundsCheck {
         let Some(limits) = self.limits.filter(|_| !self.is_suspended) else { return };
         // Samples that arrive from now on wait for the next call, because they may be copies that it has not found.
         let Some(head) = sources.head(&sources[index]) else { return };
+        // Search for copies only if a remote publisher exceeds the bounds while all its samples count.
         let mut copies = Copies::default();
         if sources[index].is_remote
             && self.last_in_excess(sources, samples, &sources[index], head, limits, &copies).is_some()
@@ -105,6 +106,7 @@ impl BoundsCheck {
             copies.skip_next(sources, index);
         }
         while let Some(last) = self.last_in_excess(sources, samples, &sources[index], head, limits, &copies) {
+            // Stop before the next copy, so that `skip_next` skips it and it does not count as lost or replaced.
             let last = copies.first().map_or(last, |copy| last.min(copy - 1));
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
@@ -120,7 +122,8 @@ impl BoundsCheck {
         }
     }
 
-    /// The newest sample that exceeds a limit. `None`: the source is within all limits.
+    /// The last sample to skip for the first limit that the source exceeds, in the order messages, bytes, age. For the
+    /// age that is only the next sample, so the caller repeats the call. `None`: the source is within all limits.
     fn last_in_excess(
         &mut self,
         sources: &Sources,
@@ -133,6 +136,7 @@ impl BoundsCheck {
         if !sources.has_unread(source) || source.watermark() > head {
             return None;
         }
+        // The samples above `read` count. For shedding, that includes those that wait in a content filter's queue.
         let read = if sources.window.would_shed(source) { source.taken() } else { source.watermark() };
         let skipped_copies = if read < source.watermark() { source.skipped_copies } else { 0 };
         let by_count = Some(copies.before_newest(head, limits.messages));

@@ -3,6 +3,9 @@
 //! The reader moves its watermark past the samples that newer ones of the same key have replaced. It needs no
 //! definition of the type, because the publisher's [key table](crate::domain::extensions::keys) records each sample's
 //! key. History (the samples up to `join_bound`) and live samples take the same path: a late joiner starts at sample 0.
+//!
+//! A `KeyIndex` is the reader's list of the samples in one publisher's table, complete up to sample `complete()`. It
+//! has the ring's sample numbers. The numbers of a `Source` (the publisher) are higher by `base()`: see `in_ring`.
 
 use shoal_message::Key;
 
@@ -34,6 +37,7 @@ pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index:
         source.key_check.set(Some(check));
     }
     let Some(own) = samples.key_index(source) else { return };
+    // If no listed sample is wanted, continue at the first sample that the index does not cover yet.
     let next = wanted(sources, samples, source, own).next().unwrap_or(source.base() + own.complete() + 1);
     let last = (next - 1).min(sources.window.key_range(source).end);
     if last > source.watermark() {
@@ -48,6 +52,7 @@ pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
         let (own, head) = (samples.key_index(source)?, sources.head(source)?);
         let listed = (source.base() + own.complete()).min(sources.window.key_range(source).end);
         let by_key = wanted(sources, samples, source, own).take_while(|sequence| *sequence <= listed).count();
+        // Each unread sample after `listed` counts, whatever its key is.
         Some(by_key as u64 + head.saturating_sub(listed.max(source.watermark())))
     };
     sources.iter().filter(|source| sources.reads_by_key(source)).filter_map(of_source).sum()
@@ -85,6 +90,7 @@ fn wanted<'a>(
 ) -> impl Iterator<Item = u64> + 'a {
     let join_bound = source.in_ring(source.join_bound);
     let is_wanted = move |(sequence, stored): &(u64, &Stored)| {
+        // Of the history, a late joiner gets only the newest `latched` samples of each key.
         let is_history = *sequence <= join_bound;
         if is_history && own.newer_up_to(*sequence, stored, join_bound) >= source.latched.unwrap_or(0).into() {
             return false;

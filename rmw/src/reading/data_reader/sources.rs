@@ -1,4 +1,5 @@
-//! How far a reader has read each of its [`Source`]s: its watermarks.
+//! How far a reader has read each of its [`Source`]s: its watermarks. A source is a data writer, or a journal whose
+//! publishers have gone. A take calls `take_marks` and `find_ready` to find unread samples, and then `advance`.
 //!
 //! An *acknowledgement* tells a data writer which samples it may drop. It lags behind the watermark while a sample is
 //! `waiting` in a filter's queue, or is `held`: taken by a user who has not returned its flow-control credit yet.
@@ -49,6 +50,7 @@ pub(super) struct Unread {
 pub(super) struct Sources {
     pub(super) setup: Arc<ReaderSetup>,
     pub(super) own_slot: KnownSlot,
+    /// Which extensions a take has to run, as the last refresh has decided.
     pub(super) hooks: Hooks,
     pub(super) window: Window,
     pub(super) counts: SampleCounts,
@@ -266,7 +268,7 @@ impl Sources {
         found
     }
 
-    /// Returns how many samples up to `head` stay unread.
+    /// Skips a source's samples that are older than the window. Returns how many samples up to `head` stay unread.
     #[inline(never)]
     fn skip_excess(&mut self, index: usize, head: u64) -> u64 {
         let source = &self.list[index];
@@ -409,12 +411,14 @@ impl Sources {
         }
     }
 
+    /// Counts the unread samples of closed data writers that were freed before this reader took them.
     pub(super) fn count_dropped(&mut self) {
         if self.counts.count_dropped(&mut self.list, &self.window) {
             self.invalidate();
         }
     }
 
+    /// Counts the remote messages that a bridge's proxies in these classes have reported as lost since the last call.
     pub(super) fn count_lost_on_the_way(&mut self, classes: u64) {
         self.counts.count_lost_on_the_way(&mut self.list, classes);
     }

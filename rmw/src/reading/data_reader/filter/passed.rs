@@ -1,7 +1,8 @@
 //! The queue of the samples that have passed a filter. KEEP_LAST applies to this queue.
 //!
 //! A queued sample normally stays in its publisher's ring. If it would keep the ring from freeing a later, rejected
-//! sample, the queue *saves* it: it makes a private copy, and releases the original.
+//! sample, the queue *saves* it: it makes a private copy, and releases the original. For example, sample 1 passes and
+//! sample 2 is rejected. A ring frees its samples in order, so it keeps both until sample 1 is taken or saved.
 
 use std::collections::VecDeque;
 
@@ -136,6 +137,7 @@ impl PassedQueue {
             self.saved -= 1;
         }
         self.must_save &= self.saved < self.samples.len();
+        // Record the source's oldest queued and oldest unsaved sample, which limit what the reader acknowledges.
         let first_from = |start| self.samples.range(start..).find(|it| it.source == source).map(|it| it.sequence);
         sources.dequeue(source, first_from(0), first_from(self.saved), fate);
         debug_assert_eq!(sources.counts.fates().queued, self.len(), "a sample has left the queue without a fate");
