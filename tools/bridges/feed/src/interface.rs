@@ -1,4 +1,5 @@
-//! The interfaces between a feed and the domain, and the frames that a feed hands to the network.
+//! The interfaces between a feed and the domain, and the frames that a feed hands to the network. The sender reads the
+//! local publisher through a `Step`, and the receiver publishes through a `Sink`. Both produce `Transmit`s.
 
 use crate::frame::{Extension, FrameBody, Id};
 use crate::path::Path;
@@ -27,7 +28,7 @@ pub struct LocalSubscription {
     pub demand: Option<Demand>,
 }
 
-/// The position that earlier proxies of a stream reached.
+/// How far the earlier proxies of a remote publisher got. With it, a new proxy counts no loss twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermark {
     /// They have published the messages up to this one, or have counted them as lost.

@@ -1,4 +1,5 @@
-//! Passes on the losses that no entry of a feed reports:
+//! Passes on the losses that no entry of a feed reports. The feed's publisher may be the proxy of another bridge (the
+//! *forwarding* bridge), which has lost messages before they reached this computer. There are three kinds:
 //!
 //! - messages that a forwarding bridge has lost, and messages of ended publishers that no feed has carried;
 //! - messages that a forwarding bridge has lost only for the subscriptions that ask for history;
@@ -13,11 +14,12 @@ use crate::frame::{HistoryLosses, UpstreamLosses};
 use shoal_bridge_core::local::stream::Stream;
 use std::ops::Range;
 
-/// A count of lost messages, and how much of it the receiver has confirmed.
+/// A count of lost messages, and how much of it the receiver has confirmed. The methods get the count as a range
+/// `lost`: from its value when the first subscription joined, to its value now. `number` is that of a feed's entry.
 #[derive(Default)]
 struct RunningCount {
     confirmed: u64,
-    /// The highest count that was sent in this round, and the first entry that went with it.
+    /// The highest count that was sent in this round (attempt to run the feed), and the first entry that went with it.
     sent: Option<(u64, u64)>,
 }
 
@@ -47,6 +49,7 @@ impl RunningCount {
 
 #[derive(Default)]
 pub(crate) struct Upstream {
+    /// The three kinds of losses, in the order of the list at the top of this file.
     live: RunningCount,
     history: RunningCount,
     missing: RunningCount,
@@ -69,6 +72,7 @@ impl Upstream {
         let length = |counts: Range<u64>| counts.end.saturating_sub(counts.start);
         let unconfirmed_live = length(self.live.unconfirmed(stream.lost_upstream()));
         let unconfirmed_history = length(self.history.unconfirmed(lost_history(stream)));
+        // Leave out the losses that `live` and `history` still report, so that the receiver counts none twice.
         self.missing_at_start =
             stream.lost_history().missing.saturating_sub(unconfirmed_live).saturating_sub(unconfirmed_history);
         self.missing = RunningCount::default();

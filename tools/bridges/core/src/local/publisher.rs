@@ -68,6 +68,7 @@ pub struct ProxyPublisher {
     node: Arc<Node>,
     endpoint: Endpoint,
     publisher: Arc<Publisher>,
+    /// The shared memory that this proxy holds, which counts against the peer's quotas.
     account: Account,
     /// The quota `memory` has forced the proxy to keep fewer messages than its QoS asks for.
     is_history_limited: bool,
@@ -344,6 +345,7 @@ impl ProxyPublisher {
         }
     }
 
+    /// Stores in the registry how many losses are older than the history, so that a late joiner does not count those.
     fn report_older_losses(&self, count: Option<u64>) {
         if let Some(count) = count {
             self.publisher.as_proxy().set_lost_before_history(count);
@@ -393,7 +395,7 @@ struct Gaps {
     /// How many messages the publisher keeps for late joiners.
     depth: u64,
     next: u64,
-    /// Oldest first.
+    /// The numbers of the lost messages among the newest `depth`, oldest first. `before_history` counts the others.
     in_history: VecDeque<Range<u64>>,
     before_history: u64,
 }

@@ -41,6 +41,7 @@ struct ServiceMirror {
 struct Request {
     /// The name of the service in the domain.
     service: String,
+    /// What the response needs in order to reach its caller: the request's ID, and the header of Cyclone DDS.
     reply: Reply,
     body: Payload,
 }
@@ -241,7 +242,8 @@ impl IncomingCalls {
         }
     }
 
-    /// Finds the missed requests of action clients. `acknowledged` returns the last one that has arrived or never will.
+    /// Finds the *missed* requests of action clients: those that never reached this bridge, as during its restart.
+    /// `acknowledged` returns the number of a client's last request that has arrived or never will.
     pub(crate) fn find_missed(&mut self, now: Time, acknowledged: impl Fn(&Guid) -> Option<u64>) {
         for (client, _) in self.proxies.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
             if let Some(last) = acknowledged(client) {

@@ -16,6 +16,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// What is known about the current incarnation of a writer.
 #[derive(Clone, Copy, Default, PartialEq)]
 struct Record {
+    /// Identifies the incarnation. The origin is a hash of this number and the writer's GUID.
     number: u64,
     /// The highest sequence number so far, and the timestamp of that message. Zero: no message has arrived.
     last: u64,
@@ -32,7 +33,7 @@ struct Record {
     last_live: u64,
 }
 
-/// The [`Record`] of one writer. It is stored in the checkpoint, so it outlasts the proxy and the bridge.
+/// The [`Record`] of one writer. It is stored in the checkpoint file, so it outlasts the proxy and the bridge.
 pub(super) struct Incarnation {
     writer: Guid,
     is_latched: bool,
@@ -136,10 +137,11 @@ impl Incarnation {
         has_restarted
     }
 
-    /// The message is published after this. If the bridge dies in between, the next bridge finds that message in the
-    /// record, keeps the origin, and publishes it.
+    /// Writes the record to the checkpoint. An observed message is published after this. If the bridge dies in between,
+    /// the next bridge finds that message in the record, keeps the origin, and publishes it.
     fn store(&self) {
         let Record { number, last, last_timestamp, first_timestamp, highest_timestamp, last_live, .. } = self.record;
+        // `is_wanted` and `counted_at` share one word, in which 0 means not wanted.
         let wanted = if self.record.is_wanted { self.record.counted_at.0.max(1) } else { 0 };
         let [at_last, at_first, highest] = [last_timestamp, first_timestamp, highest_timestamp].map(|time| time as u64);
         self.entry.store([number, last, at_last, at_first, highest, wanted, last_live]);

@@ -7,7 +7,7 @@ use shoal_bridge_core::time::Time;
 
 #[derive(Default)]
 pub(super) struct Overload {
-    /// Why the next message has had to wait.
+    /// Why the next message has had to wait. `None`: no wait since the last write.
     wait: Option<Congestion>,
     /// When the current backlog began.
     waiting_since: Option<Time>,
@@ -21,13 +21,13 @@ impl Overload {
     pub(super) fn record_wait(&mut self, now: Time, congestion: Congestion) {
         self.wait = Some(congestion);
         self.waiting_since.get_or_insert(now);
-        // A throttled reader has lost messages already.
+        // The bridge throttles a writer for a DDS reader that has lost messages already, so the overload begins now.
         if congestion == Congestion::Throttle {
             self.cause = self.wait;
         }
     }
 
-    /// Call this when messages were skipped.
+    /// Call this when messages were skipped. That begins an overload if the next message has had to wait.
     pub(super) fn record_skip(&mut self) {
         self.cause = self.cause.or(self.wait);
     }
@@ -49,7 +49,7 @@ impl Overload {
         self.waiting_since = None;
     }
 
-    /// Whether the messages beyond the depth may still be a [burst](MAX_BURST_TIME).
+    /// Whether the backlog is still young enough to be a [burst](MAX_BURST_TIME), which is sent even beyond the depth.
     pub(super) fn allows_burst(&self, now: Time) -> bool {
         self.waiting_since.is_none_or(|since| now - since <= MAX_BURST_TIME)
     }

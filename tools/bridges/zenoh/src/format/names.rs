@@ -27,8 +27,11 @@ pub fn data_key(domain: usize, name: &str, type_name: &str, hash: &TypeHash) -> 
 /// Returns the name in a key that begins with a [`data_key`], and whether it names a service. `None`: the key has
 /// another form, or a wildcard in that part.
 pub fn parse_data_key(key: &str) -> Option<(String, bool)> {
+    // In `0/a/b/pkg::msg::dds_::Type_/HASH/@adv/pub/**`, `before` is `0/a/b/pkg::msg`, `name` is `a/b`, `type_name` is
+    // `Type_`, and `rest` is `Type_/HASH`.
     let (before, after) = key.split_once("::dds_::")?;
     let ((_, name), type_name) = (before.rsplit_once('/')?.0.split_once('/')?, after.split('/').next()?);
+    // The events of a service and the feedback of an action are topics, although their types are not in `msg`.
     let is_topic =
         before.ends_with("::msg") || type_name.ends_with("_Event_") || type_name.ends_with("_FeedbackMessage_");
     let rest = after.split_once("/@").map_or(after, |(own, _)| own);

@@ -81,12 +81,14 @@ impl Port {
 /// The datagrams of one link.
 pub(super) struct Datagrams {
     port: Arc<Port>,
+    /// The ID with which each datagram of this link begins.
     link: [u8; 8],
     sealing: LessSafeKey,
     opening: LessSafeKey,
     /// The peer's UDP address. The listening side learns the port from the first datagram.
     peer: SocketAddr,
     is_dialer: bool,
+    /// The counters of the last datagram that was sent, and of the last one that was accepted. They are the nonces.
     sent: u64,
     received: u64,
     /// The pieces of a batch so far. `None`: one of them is missing.
@@ -204,6 +206,7 @@ impl Datagrams {
         self.last_received = Some(Instant::now());
         self.confirmed = if flags & RECEIVES != 0 { self.last_received } else { None };
         self.has_worked |= self.confirmed.is_some();
+        // Reassemble the batch. A gap in the counters discards the pieces so far.
         let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() < WHOLE_BATCH);
         let mut pieces = if flags & FIRST == 0 { earlier? } else { Vec::new() };
         pieces.extend_from_slice(content);

@@ -34,7 +34,7 @@ use zenoh::query::{ConsolidationMode, QueryTarget, Reply, ReplyKeyExpr};
 use zenoh::sample::{Locality, Sample, SampleKind};
 use zenoh::{Session, Wait};
 
-/// Limits for the messages that arrive before the token of their publisher: their number, their bytes and their age.
+/// Limits for the messages that arrive before their publisher has a proxy: their number, their bytes and their age.
 const MAX_EARLY: usize = 2048;
 const MAX_EARLY_BYTES: usize = 16 << 20;
 const EARLY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -128,6 +128,7 @@ impl RemotePublisher {
         losses::warn(now(), &local.endpoint().name, &text);
     }
 
+    /// Counts the gaps before and between the messages that `order` has released as lost, and then publishes them.
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
         let Target { proxy, counter, max_age, is_strict, watermarks } = &self.target;
         if self.last.is_none() {
@@ -138,7 +139,8 @@ impl RemotePublisher {
         let local = &mut proxy.local;
         let was_waiting = local.has_waiting();
         let Watermark { sequence: known, at, .. } = self.earlier.unwrap_or_default();
-        // Count the missing messages that an earlier proxy has handled. Only newer subscriptions have lost these.
+        // An earlier proxy has handled the messages up to `known`. Only the subscriptions that joined after `at` have
+        // lost the missing ones among those. All subscriptions have lost the other missing messages.
         let mut lost_for_newcomers = 0;
         for sequence in next.iter().map(|next| next.sequence.max(1) as u64) {
             lost_for_newcomers += self.last.map_or(0, |last| known.min(sequence - 1).saturating_sub(last));
@@ -160,6 +162,7 @@ impl RemotePublisher {
                 _ => local.give_up(1, affected),
             });
         }
+        // The proxy keeps messages that have found no room. Tell the main loop, which tries them again.
         if local.has_waiting() && !was_waiting {
             inbox.send(Event::NoRoom);
         }
@@ -184,7 +187,7 @@ impl RemotePublisher {
 #[derive(Default)]
 struct State {
     streams: HashMap<Gid, RemotePublisher>,
-    /// Messages that came before the token of their publisher.
+    /// Messages that came before their publisher had a proxy, each with the time of its arrival.
     early: VecDeque<(Instant, Sample)>,
     early_bytes: usize,
     /// How many queries for latched messages are under way.
@@ -238,6 +241,7 @@ impl SampleReceiver {
         Ok(Self { _messages: [subscribe(key.to_owned())?, subscribe(buffer_key(key))?], shared, sources: None })
     }
 
+    /// Subscribes to the liveliness tokens and heartbeats with which latched publishers offer their history.
     fn watch_sources(&self, session: &Session) -> zenoh::Result<[Subscriber<()>; 2]> {
         let sources = history::all(&self.shared.key);
         let shared = self.shared.clone();
@@ -277,6 +281,7 @@ impl SampleReceiver {
         if let Some(history_key) = state.missed.remove(&gid) {
             self.shared.request_history(state, history_key);
         }
+        // Handle all early messages again. Those of other publishers return to `early`.
         state.early_bytes = 0;
         let early =
             std::mem::take(&mut state.early).into_iter().filter(|(arrival, _)| arrival.elapsed() < EARLY_TIMEOUT);

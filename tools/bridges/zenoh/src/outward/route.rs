@@ -1,5 +1,7 @@
 //! Sends one topic to one site. Each remote subscription has a relay, and each local publisher a `Publication`, so a
 //! message crosses the network only once. The publishers take turns at using the topic's rate limits.
+//!
+//! Start at `Route::forward`. The *checkpoint* is the file from which a restarted bridge continues.
 
 use super::publication::{Destination, Publication};
 use super::sample_sender::Turn;
@@ -57,7 +59,9 @@ pub(super) struct Route {
     losses: Losses,
     /// How many messages of destroyed publishers were dropped unread, and have not been reported to the site yet.
     unsent_losses: u64,
+    /// When `forward` has to send even without a new message. `Time::default()` is in the past, and means at once.
     due: Option<Time>,
+    /// A publication has to be served by each `forward`, for example because its messages wait for room on the link.
     needs_polling: bool,
 }
 
@@ -158,6 +162,7 @@ impl Route {
         self.feeds().any(|own| own == feed)
     }
 
+    /// Handles a frame from the remote end of a feed, and counts the messages that it confirms as arrived or dropped.
     pub(super) fn on_frame(&mut self, now: Time, frame: Frame, path: &mut Path, links: &Links) {
         if let Some(publication) =
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
@@ -200,6 +205,7 @@ impl Route {
             self.send(now(), outbox, exports, paths.entry(self.destination.site).or_default());
             self.send_losses();
         }
+        // Report the remote progress to each publisher, and drop the publications that will send nothing more.
         self.outbound.publications.retain(|_, publication| publication.confirm(&self.outbound.relays));
         Ok(self.due)
     }
@@ -209,7 +215,7 @@ impl Route {
         let mut turn = Turn { now, outbox, path, budget, counter: &self.counter, relays: &self.outbound.relays };
         let last = self.last;
         // Publishers of one journal are sent in order. Subscriptions would discard an earlier publisher's messages as
-        // duplicates if they came later.
+        // duplicates if they came later. `base` is the last message that earlier publishers wrote to the journal.
         let journals: Vec<_> = self.outbound.publications.values().filter_map(Publication::journal).collect();
         let is_successor = |(journal, base)| journals.iter().any(|earlier| earlier.0 == journal && earlier.1 < base);
         // Round robin: first the publishers after `last`, then the others.
@@ -256,7 +262,8 @@ impl Route {
         }
     }
 
-    /// Reads the progress of the local publishers. Returns false if nothing has changed.
+    /// Reads the progress of the local publishers. Returns false if nothing has changed. A subscription that an earlier
+    /// bridge has served continues at the position in the checkpoint.
     fn read_progress(&mut self) -> Result<bool> {
         self.outbound.poll(|reader, _, publication| {
             let arrived = self.inherited.arrived.get(&publication.publisher().progress.gid);

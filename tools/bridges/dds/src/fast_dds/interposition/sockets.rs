@@ -76,7 +76,7 @@ static HAS_BACKLOG: Condvar = Condvar::new();
 pub(crate) static ACKNOWLEDGEMENTS: LazyLock<Mutex<Acknowledgements>> = LazyLock::new(Mutex::default);
 
 thread_local! {
-    /// Belongs to the message that this thread is writing.
+    /// The state of the message that this thread is writing, which records where the message's datagrams go.
     static TRANSMISSION: RefCell<Option<Transmission>> = const { RefCell::new(None) };
     /// Whether this thread has enlarged its socket's buffer. Fast DDS has one thread for each receiving socket.
     static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
@@ -134,7 +134,8 @@ fn prepare_receiving(socket: i32) {
     }
 }
 
-/// `address` is a `sockaddr`.
+/// Records the sender and the acknowledgements of an incoming datagram. Also records the peers that may run Humble,
+/// which the newer form of `ros_discovery_info` can crash. `address` is a `sockaddr`.
 fn record_received(address: &[u8], bytes: &[u8]) {
     let (Some(participant), Some(from)) = (sender(bytes), parse_address(address)) else { return };
     if !announces_for_humble() {
@@ -197,6 +198,7 @@ fn send_directly(socket: i32, to: SocketAddr, bytes: &[u8]) -> nix::Result<()> {
     Errno::result(sent).map(drop)
 }
 
+/// The socket through which the send queues reach one host.
 pub(crate) struct HostSocket {
     socket: Arc<UdpSocket>,
     host: SocketAddr,
