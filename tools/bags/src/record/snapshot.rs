@@ -1,5 +1,8 @@
 //! Buffers the newest messages in memory, within a time and a size limit. A *snapshot* writes the buffer to the bag on
 //! request. The buffer is a queue of segments, each with the messages of one flush.
+//!
+//! A message's *log time* is its time in the bag, by the wall clock or `/clock`. If that clock is set back, a new
+//! *episode* begins, which needs files of its own.
 
 use super::clock::wall_time;
 use super::options::Snapshots;
@@ -61,6 +64,7 @@ impl SnapshotBuffer {
     /// Adds a chunk, and drops the oldest chunks beyond the time or size limit. Returns an empty chunk for reuse.
     pub(super) fn push(&mut self, chunk: Chunk, episode: u64, taken: Duration) -> Chunk {
         let (first, last, _) = chunk.summary();
+        // Add the log time since the previous segment, or the recorder's own time if the clock has jumped forward.
         let age_mark = self.segments.back().map_or(Duration::ZERO, |before| {
             let from = if before.episode == episode { before.last } else { first };
             let logged = Duration::from_nanos(last.saturating_sub(from));

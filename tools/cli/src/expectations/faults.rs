@@ -1,4 +1,5 @@
-//! Runs the checks of `doctor` and `why`, and keeps the faults that concern the expected nodes and topics.
+//! For `shoal doctor --expect FILE`: runs the checks of `doctor` and `why`, and keeps the faults that concern the nodes
+//! and topics which the file lists (the *expected* ones).
 
 use super::check::{Part, Violations};
 use super::file::{transform_name, Expectations, Limits};
@@ -43,6 +44,7 @@ fn of_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
 /// A fault belongs to its topic if that is expected, and otherwise to the first expected node that it is about.
 fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found: &mut Violations) {
     let is_listed = |end: &Endpoint<'_>| expectations.nodes.contains(&end.node());
+    // `None`: the topic is not expected.
     let limits = if topic.kind == TopicKind::Topic { expectations.topics.get(topic.name) } else { None };
     // Viewers, tools and remote readers are visitors: they come and go, so their faults count only if they are listed.
     let mut visitors =
@@ -62,6 +64,7 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
             continue;
         }
         let fault = fault.level(Level::Wrong);
+        // The fault of a tf2 listener's node also concerns the node that the user has started in that process.
         let started = topic.endpoints().filter(|end| fault.nodes.contains(&end.node())).map(Endpoint::started_node);
         let node = fault.nodes.iter().cloned().chain(started).find(|node| expectations.nodes.contains(node));
         if limits.is_some() {

@@ -23,7 +23,7 @@ pub struct Flow {
     pub rate: f64,
     /// The lowest rate of a single publisher that sends.
     pub slowest: Option<f64>,
-    /// An upper bound of the rate, or infinity while the measurement is too short.
+    /// An upper bound of the rate, which is compared with `min-rate`. Infinity while the measurement is too short.
     pub best_rate: f64,
     /// The time since the newest message, or since there has been a publisher.
     pub silence: u64,
@@ -36,6 +36,7 @@ pub struct Stream {
     window: u64,
     /// For each publisher, the send time and sequence number of its newest message at each reading, the oldest first.
     history: HashMap<SlotId, VecDeque<(u64, u64)>>,
+    /// The send time of the newest message that any reading has found.
     newest: Option<u64>,
     /// [`Flow::best_rate`] of the previous reading.
     best_rate: f64,
@@ -71,6 +72,7 @@ impl Stream {
         *self = Stream::new(self.window);
     }
 
+    /// Computes `Flow::gap`. It needs `newest` and `history` of the previous reading, so call it before they change.
     fn longest_gap(&self, senders: &[Sender]) -> u64 {
         let Some(previous) = self.newest else { return 0 };
         let mut times = vec![previous];
@@ -100,12 +102,13 @@ impl Stream {
                 history.push_back((*time, number));
             }
         }
-        let (end, last) = history.back().copied().unwrap_or((sender.created, 0));
+        let (end, last_number) = history.back().copied().unwrap_or((sender.created, 0));
+        // Drop the oldest entries, as long as the remaining ones still cover the window.
         while history.get(1).is_some_and(|(time, _)| time.saturating_add(self.window) <= end) {
             history.pop_front();
         }
-        let (begin, first) = history.front().copied().unwrap_or((end, last));
-        let count = last - first;
+        let (begin, first_number) = history.front().copied().unwrap_or((end, last_number));
+        let count = last_number - first_number;
         // A silence lowers the rate once it is longer than the pauses between the messages have been.
         let pauses =
             history.iter().zip(history.iter().skip(1)).map(|(earlier, later)| later.0.saturating_sub(earlier.0));

@@ -1,5 +1,6 @@
 //! The other contexts of a domain (*members*), as the player of a lock-step run sees them: their inputs and outputs,
-//! whether they take part, and which of their threads have messages to handle.
+//! whether they take part, and which of their threads have messages to handle. In each *step* of the run, the player
+//! gives turns to one member at a time, until the members have handled their messages.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -116,6 +117,7 @@ pub(super) struct Member {
     pub(super) node_slot: Option<SlotId>,
     /// The context is a network bridge, with nodes that stand for those of another computer.
     is_bridge: bool,
+    /// The context gets no turns: see `runs_freely`.
     pub(super) is_left_out: bool,
     /// The context only watches, as `shoal record --passive` does.
     is_passive: bool,

@@ -33,6 +33,7 @@ pub fn address_of(number: usize, socket: c_int) -> Address {
     address
 }
 
+/// Reports both ends of a socket to the supervisor. `is_outgoing`: this thread has chosen the peer.
 pub fn report(socket: c_int, peer: &Address, is_outgoing: bool) {
     const SO_PEERCRED: usize = 17;
     let [pid, ..]: [u32; 3] = option(socket, SOL_SOCKET, SO_PEERCRED);
@@ -51,7 +52,7 @@ pub fn report_use(socket: c_int) {
     }
 }
 
-/// Announces the address that a call is about to use, if it has one.
+/// Announces the address that a call is about to connect or send to, if it has one. `is_own`: the call is `bind`.
 pub fn announce(address: *const u8, size: u32, is_own: bool) {
     if !address.is_null() && size > 0 {
         ask(request::ADDRESS, [address as usize, size as usize, is_own.into()]);

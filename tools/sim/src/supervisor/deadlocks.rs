@@ -5,6 +5,9 @@
 //! blocked too. Neither is a call without a response, because its caller may not need the response. A deadlock is
 //! reported as proven only if the supervisor knows what a thread waits for, and that it cannot come. Everything else is
 //! reported as likely, and does not change the exit status.
+//!
+//! The usual case: a callback calls a service and waits, but only its own executor could take the response. *Blocked*
+//! means waiting without a timeout for a futex that only the same process can wake. Times are in ns of virtual time.
 
 use super::members::{Members, Thread};
 use super::nodes::OpenCall;
@@ -27,6 +30,7 @@ pub const SEARCH_PERIOD: u64 = SECOND;
 
 #[derive(Clone, Copy, Default)]
 struct Service {
+    /// When the service last took a request.
     last_handled: u64,
     /// Requests that have been taken, and not answered.
     unanswered: u64,
@@ -64,6 +68,7 @@ impl Deadlocks {
     pub fn record(&mut self, members: &mut Members, id: ThreadId, event: Event, [_, endpoint, _, flag]: [u64; 4]) {
         let Point { who, operation, what, .. } = &event.point;
         let pid = members.thread(id).pid;
+        // First the state of services and clients. `Handle`: a request was taken. `Receive`: a response was taken.
         match operation {
             Operation::Handle => {
                 let service = self.services.entry(what.clone()).or_default();
@@ -82,6 +87,7 @@ impl Deadlocks {
             }
             _ => {}
         }
+        // Then the call and the callback that this thread is in.
         let activity = &mut members.thread(id).activity;
         match operation {
             Operation::Call => {
@@ -188,12 +194,13 @@ impl Deadlocks {
         findings
     }
 
-    /// Why a service call makes no progress. `None` if the call is being handled.
+    /// Why a service call makes no progress. `None` if the call is being handled, or its client or service is gone.
     fn stuck(&self, world: &World, caller: Pid, call: &OpenCall) -> Option<Stuck> {
         let Point { who, what, .. } = &call.point;
         world.members.processes[&caller].info.owner_of(Operation::Connect, what)?;
         let (server, server_pid) = server_of(&world.members, what)?;
         let service = self.services.get(what).copied().unwrap_or_default();
+        // If the service has taken no request since the call, the request is stuck. Otherwise the response may be.
         let is_request = service.last_handled < call.time;
         if !is_request && service.unanswered > 0 {
             return None;
@@ -217,6 +224,8 @@ impl Deadlocks {
         Some(Stuck { taker: if is_request { server_pid } else { caller }, is_request, text })
     }
 
+    /// Whether the thread waits for a response that cannot come: all threads of the process that has to take the call
+    /// are blocked, or, after `DEADLOCK_TIMEOUT`, the request is lost or callbacks wait for each other.
     fn is_proven(&self, world: &World, id: ThreadId, call: &OpenCall, stuck: &Stuck) -> bool {
         if !awaits_its_response(world, id) {
             return false;
@@ -248,6 +257,7 @@ impl Deadlocks {
 /// Serves [`request::CLIENTS`](crate::protocol::request::CLIENTS): marks the calls of the clients in a wait set as
 /// awaited. Returns whether the process has other calls that are not.
 pub fn serve_clients(world: &mut World, id: ThreadId, clients: u64) -> bool {
+    // `clients` points to an `rmw_clients_t`, which lists the `data` field of each `rmw_client_t`, at this offset.
     const DATA_OFFSET: u64 = 8;
     let process = world.members.process_of(id);
     let memory = &process.memory;

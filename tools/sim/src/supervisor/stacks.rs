@@ -1,5 +1,8 @@
 //! Records the stacks of threads, in the run that explains a failure. `--shrink` reads them to show where a thread was
-//! held, and what the other threads ran meanwhile.
+//! *held* (delayed on purpose by the simulation), and what the other threads ran meanwhile.
+//!
+//! Each thread sends its own stack with `request::STACK`, when the supervisor's answer to its previous request (a
+//! *directive*) asks for that. In a run that hangs, `STACK_SIGNAL` asks for it.
 
 use super::world::World;
 use crate::folders::LogFile;
@@ -76,6 +79,7 @@ impl Stacks {
     /// While another thread is held, makes this one report every preemption point. Call this before it runs.
     pub fn prepare(&mut self, world: &World, id: ThreadId) {
         let thread = &world.members.threads[&id];
+        // A held thread waits in `request::HOLD`. If it runs now, its hold is over.
         if thread.notification.call.request() == Some(request::HOLD) {
             self.held.retain(|held| *held != id);
         }
@@ -119,7 +123,7 @@ impl Stacks {
         }
     }
 
-    /// Serves [`request::STACK`].
+    /// Serves [`request::STACK`]. The arguments locate the text of the Python frames, and the native return addresses.
     pub fn record(&mut self, world: &World, id: ThreadId, [text, length, addresses, count]: [u64; 4]) {
         let thread = &world.members.threads[&id];
         let process = &world.members.processes[&thread.pid];
@@ -161,6 +165,7 @@ fn run_until(world: &World, tid: Pid, request: i32) -> Option<Notification> {
 }
 
 fn compiled_frame(maps: &str, memory: &ProcessMemory, address: u64) -> Option<Frame> {
+    // `e_type` in the ELF header, and `ET_EXEC`. The addresses of any other binary are relative to its start.
     const TYPE_OFFSET: u64 = 16;
     const FIXED_EXECUTABLE: [u8; 2] = 2_u16.to_ne_bytes();
     let (start, binary) = procfs::file_at(maps, address)?;

@@ -136,8 +136,10 @@ pub(super) fn pattern_of(line: &str) -> String {
     for piece in line.as_bytes().chunk_by(|a, b| is_word_byte(a) == is_word_byte(b)) {
         let digits = piece.iter().filter(|byte| byte.is_ascii_digit()).count();
         let is_name = !piece[0].is_ascii_digit() && digits <= MAX_DIGITS_OF_A_NAME;
+        // A short number after a lower-case letter and `:` or `[`, as in `test.cpp:42` and `test[2]`.
         let is_index =
             digits <= 4 && matches!(pattern[..], [.., before, b':' | b'['] if u8::is_ascii_lowercase(&before));
+        // The parts of the name of a run's folder may differ even if they have no digit.
         let is_folder = pattern.ends_with(b"shoal-sim-") || pattern.ends_with(b"shoal-sim-#-");
         let is_kept = (digits == 0 || is_name || is_index) && !is_folder;
         pattern.extend_from_slice(if is_kept { piece } else { b"#" });
@@ -149,6 +151,7 @@ pub(super) fn pattern_of(line: &str) -> String {
 #[derive(Default)]
 pub struct Digest {
     pub(super) status: u8,
+    /// The lines that may report a failure, in their order. `last_lines` has the end of the output, the newest first.
     pub(super) suspects: Vec<(LineKind, String)>,
     pub(super) last_lines: VecDeque<String>,
 }
@@ -163,6 +166,7 @@ impl Digest {
     pub(super) fn of(status: u8, lines: impl Iterator<Item = String>) -> Self {
         let mut digest = Self { status, ..Self::default() };
         let mut known = BTreeSet::new();
+        // The newest frame of the Python traceback that is being read.
         let mut frame = None;
         // The googletest that is running. After a crash or a hang, nothing else shows which test it was.
         let mut running: Option<String> = None;
@@ -182,6 +186,7 @@ impl Digest {
                 let test = running.take().or_else(|| running_pytest_test(digest.last_lines.front()?));
                 digest.suspects.extend(test.map(|test| (LineKind::FailedTest, test)));
             }
+            // Lines with only an error word may fill half of the room, so that they do not displace clearer reports.
             let has_room =
                 |kind: &LineKind| known.len() < MAX_SUSPECTS * if *kind == LineKind::ErrorWord { 1 } else { 2 };
             if let Some(kind) = classify(line.trim_end()).filter(has_room) {

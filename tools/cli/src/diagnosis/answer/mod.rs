@@ -36,16 +36,18 @@ pub struct Answer {
 impl Answer {
     /// The answer for a topic, service or action.
     pub fn to(question: &Question<'_>, location: &DomainLocation) -> Answer {
+        // `full` reports a full file system, in which no node can publish.
         let mut findings: Vec<Finding> = full(&location.root, question.host).into_iter().collect();
         let Some(topic) = question.topic() else {
             findings.insert(0, unknown_name::finding(question));
             return Answer::of(findings, false).with_possible_reasons(question, location);
         };
+        // For an action, `topic` is its goal service. The action's other services and topics can break it too.
         let other_parts = action::findings(&topic, question.node.as_deref());
         let is_broken = !findings.is_empty() || other_parts.iter().any(|part| action::breaks(&topic, part));
         let has_evidence = has_evidence(&topic) && !is_broken;
-        // A quota may have dropped only older messages. If any were taken, the verdict is "Partly", even if the
-        // publisher is silent now.
+        // A bridge's quota may have dropped only older messages. If any were taken, the verdict is "Partly", even if
+        // the publisher is silent now.
         let has_taken = topic.readers.iter().any(|reader| reader.received().since_start.taken > 0);
         let quota_verdict = if has_taken { Verdict::Partly } else { Verdict::No };
         findings.extend(quotas(topic.domain, topic.name).into_iter().map(|finding| finding.verdict(quota_verdict)));
@@ -78,6 +80,8 @@ impl Answer {
         let mut findings: Vec<Finding> = full(root, host).into_iter().collect();
         findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
+        // `own` collects the findings about the node. `joined` merges those with the same cause and subject. With
+        // `false`, `topic_findings` leaves out the states that are normal in a healthy robot.
         let mut own = joined(topics.iter().flat_map(|topic| topic_findings(topic, false)).collect());
         // The node's callbacks may block other nodes in its process, so check the topics of those neighbours too.
         let is_read_by_neighbour = |topic: &Topic<'_>| {
@@ -98,6 +102,7 @@ impl Answer {
                 .filter(|topic| topic.kind == TopicKind::Topic && !topic.is_background())
                 .filter(|topic| topic.senders.iter().any(|end| is_node(&end.node())))
         };
+        // A node is silent if it has outputs, and nothing was ever published on any of them.
         let is_silent =
             outputs().next().is_some() && outputs().all(|topic| topic.senders.iter().all(|end| end.sent().total == 0));
         if is_silent {
@@ -180,7 +185,7 @@ impl Answer {
             self = self.with_notes(isolation::other_middleware(host, domain_id));
         }
         let bridges = question.domain.into_iter().flat_map(|domain| obstacles(domain, &question.name));
-        let Some(at) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
+        let Some(absence) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
             self.findings.extend(bridges);
             if self.first().is_some_and(|first| first.cause.may_be_remote()) {
                 self.findings.extend(network::problems(host, domain_id));
@@ -188,12 +193,13 @@ impl Answer {
             return self;
         };
         let number = domain_id.parse().ok().filter(|number| host.other_shm.contains(number));
-        let verdict = self.findings[at].verdict;
+        let verdict = self.findings[absence].verdict;
         let elsewhere = number.map(other_shm).into_iter().chain(isolation::services(location));
         let reasons = bridges.chain(elsewhere.map(|reason| reason.topic(&question.name)));
-        let level = self.findings[at].level.min(Level::Note);
-        self.findings.splice(at..at, reasons.map(|reason| reason.level(level).verdict(verdict)));
-        if at == 0 {
+        // The reasons are at least notes: a more serious level is the lesser one.
+        let level = self.findings[absence].level.min(Level::Note);
+        self.findings.splice(absence..absence, reasons.map(|reason| reason.level(level).verdict(verdict)));
+        if absence == 0 {
             self.text = self.findings[0].what.clone();
         }
         // Most users without a bridge have no other computer, so that fact comes last.

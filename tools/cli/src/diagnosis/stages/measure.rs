@@ -1,6 +1,10 @@
 //! Computes the inputs of the rules in `states` from the observed counters and thread timings: [`Published`] for a
 //! sender, [`Stages`] for a reader, and [`Call`] for a client. Times are in ns. Dominant work is the callback or other
 //! work that has occupied most of a reader's thread, and so explains a delay.
+//!
+//! `shoal` reads the counters twice, at `domain.began()` and `domain.now()`. The time between is the *measurement*.
+//! `received.taken` counts only that time. `stats.newest_taken` is the send time of the newest message that the reader
+//! has taken, `stats.last_age` its age at the take, and `stats.since` the reader's creation time.
 
 use super::{Call, Counts, Halt, Published, Stages, LATE};
 use crate::diagnosis::observe::{Endpoint, Received};
@@ -44,6 +48,7 @@ impl Published {
         let pattern = if sender.detail.kind == Kind::Publisher { sender.send_pattern() } else { None };
         let deadline = Some(sender.detail.qos.deadline).filter(|deadline| *deadline != Qos::INFINITE);
         let is_sensor = is_sensor_data(&sender.detail.type_name);
+        // Work that blocks the sender's thread explains a silence only if the sender was on time when the work began.
         let held_up_by = || {
             let work = sender.timing()?.holding_up(sender.timeline_id())?;
             pattern?.was_on_time(work.longest).then_some(work)
@@ -187,6 +192,7 @@ impl Call {
         let last_response = responses.iter().filter_map(|responses| responses.newest).max();
         let received = client.received();
         let offered_at = services.iter().map(|service| service.received().stats.since).min().unwrap_or(0);
+        // Requests after this time are unanswered: the newest response, or else when client and service both existed.
         // `None` if all responses were read and are gone: the last request may then have been answered.
         let answered_at = last_response.or((answered == 0).then_some(offered_at.max(received.stats.since)));
         let last_request = client.newest().map(|request| request.sent_at);
