@@ -1,4 +1,5 @@
-//! The four ways in which data crosses the bridge: topics and service calls, each in both directions.
+//! The four ways in which data crosses the bridge: topics to DDS (`outward`) and from DDS (`inward`), calls of DDS
+//! clients to local services (`incoming_calls`), and calls of local clients to DDS services (`outgoing_calls`).
 
 use crate::checkpoint::Checkpoint;
 use crate::error::Result;
@@ -62,7 +63,8 @@ impl Routes {
         })
     }
 
-    /// `newest_reader` is when a DDS reader was last created. Returns when there is more to do.
+    /// Sends the waiting requests of local clients to DDS, and saves the open calls if that is due. `newest_reader` is
+    /// when the bridge last created a DDS reader. Returns when to call again.
     pub(crate) fn send_requests(&mut self, newest_reader: Time) -> Option<Time> {
         least([self.send_unless_held(newest_reader), self.outgoing_calls.save_if_due(now())])
     }

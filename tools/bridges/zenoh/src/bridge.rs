@@ -1,5 +1,7 @@
 //! The main loop of the bridge. It keeps the graphs of both sides up to date, sends the domain's messages, and forwards
 //! service calls. Start at [`Bridge::run`]; `events` and `entities` handle what arrives from the network.
+//!
+//! Each bridge, node and endpoint announces itself with a Zenoh liveliness *token*, and a remote entity gets a proxy.
 
 mod entities;
 mod events;
@@ -46,7 +48,7 @@ use zenoh::{Session, Wait};
 
 /// While a large system starts, the graph changes constantly. After reading the graph, the bridge waits this many times
 /// as long as the read took before it reads again, but no longer than [`TICK`].
-const SYNC_TIME_DIVISOR: u32 = 10;
+const SYNC_PAUSE_FACTOR: u32 = 10;
 
 /// How often the bridge writes its status, and removes the proxies of entities that have left the network.
 const TICK: Duration = Duration::from_secs(1);
@@ -100,6 +102,7 @@ pub struct Bridge {
     hidden: Vec<Refusal>,
     senders: Senders,
     outgoing: OutgoingCalls,
+    /// `samples` receives the messages of `rmw_zenoh_cpp` publishers, and `feeds` those that other bridges send.
     samples: SampleReceivers,
     feeds: FeedReceivers,
     /// The traffic that `samples` and `feeds` have received.
@@ -218,6 +221,7 @@ impl Bridge {
             if self.needs_sync && self.next_sync <= Instant::now() {
                 self.sync_graph()?;
             }
+            // Each step returns when it has to run again. The loop sleeps until the earliest of these times.
             let routes = self.handle_events();
             if self.network.reconcile_at.take_if(|at| *at <= Instant::now()).is_some() {
                 self.reconcile_proxies();
@@ -345,6 +349,7 @@ impl Bridge {
         self.exports.announce(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
         self.outgoing.inherit(now(), left_behind(&files, &living));
+        // Find the domain's DDS bridges, which may carry the same topics.
         self.handover.follow(&entries);
         if self.handover.has_others() {
             self.expire();
@@ -354,7 +359,7 @@ impl Bridge {
         }
         self.reconcile_proxies();
         self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
-        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SYNC_TIME_DIVISOR);
+        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SYNC_PAUSE_FACTOR);
         Ok(())
     }
 

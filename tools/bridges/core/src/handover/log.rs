@@ -95,6 +95,7 @@ impl Log {
             let is_copy = named.bridge != own || (is_history && named.origin != origin);
             named.timestamp == timestamp && (has_same_name || is_copy)
         };
+        // Case 1: the message has a name already. Publish this copy under that name.
         if let Some(named) = self.messages.iter().rev().find(is_same_message).copied() {
             let behind = &mut self.progress[own as usize].behind;
             *behind = behind.saturating_sub((named.bridge != own).into());
@@ -102,6 +103,8 @@ impl Log {
             let is_history = is_history || (named.bridge != own && !named.is_history);
             return Verdict::Publish(Relayed { origin: named.origin, sequence: named.sequence, is_history, ..message });
         }
+        // Case 2: the other bridge has published a later message. A live message is then lost, unless the other
+        // bridge has published it or counted it as lost.
         if let Some(next) = self.overtaken_by(now, own, message, age) {
             if !is_history && self.discount_losses(own, 1, timestamp) == 0 {
                 return Verdict::Lost;
@@ -110,6 +113,7 @@ impl Log {
             let sequence = next.sequence.wrapping_sub(OUTDATED_NUMBERS).wrapping_add(sequence % OUTDATED_NUMBERS);
             return Verdict::Publish(Relayed { origin: next.origin, sequence, is_history: true, ..message });
         }
+        // Case 3: this bridge names the message. But history that is older than a full log is not logged.
         if self.messages.len() >= CAPACITY {
             let oldest = self.messages[0];
             if is_history && timestamp < oldest.timestamp {
@@ -140,6 +144,7 @@ impl Log {
     /// The bridge `own` has missed `count` messages before this timestamp. Returns how many of them the other bridge has
     /// published or counted as lost. The caller counts the rest.
     pub(super) fn discount_losses(&mut self, own: BridgeKind, count: u64, before: i64) -> u64 {
+        // `behind` includes the other bridge's messages from `before` on, which cannot be among the missed ones.
         let later = self.named_by(own.other()).filter(|named| named.timestamp >= before).count() as u64;
         let behind = &mut self.progress[own as usize].behind;
         let discounted = count.min(behind.saturating_sub(later));

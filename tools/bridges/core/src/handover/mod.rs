@@ -1,7 +1,7 @@
 //! Hands the endpoints of another robot over between the Zenoh bridge and the DDS bridge of a domain.
 //!
-//! The DDS bridge creates proxies only for the endpoints that have none from a Zenoh bridge. In a note it lists the
-//! endpoints that it can reach, and a Zenoh bridge gives those up as soon as its link is lost.
+//! The DDS bridge creates proxies only for the endpoints that have none from a Zenoh bridge. In a *note*, a file in the
+//! domain's folder, it lists the endpoints that it can reach. A Zenoh bridge gives those up when it loses its link.
 //!
 //! For a while both bridges may carry a publisher: during a handover, and while the Zenoh link is silent.
 //!

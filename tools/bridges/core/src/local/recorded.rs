@@ -1,6 +1,8 @@
 //! The open calls of local clients, which a bridge saves in a checkpoint and takes over from earlier bridges.
 //!
 //! This wraps [`ProxyServices`], and schedules a save after each change. A *group* is the remote services of one name.
+//! A call is *open* from when the bridge takes its request until it is answered or given up. A call *may repeat* if a
+//! service may safely get its request twice.
 
 use super::action;
 use super::checkpoint::{self, group_id, inherit, Checkpoints, Progress};
@@ -34,6 +36,7 @@ pub struct RecordedCalls<Id> {
     takeover_timeout: Duration,
     /// When this bridge started, as a [`timestamp`].
     started: i64,
+    /// Since when this bridge has offered each group, and the last request that it has taken of each client.
     progress: Progress,
     inherited: Checkpoints,
     save_at: Option<Time>,
@@ -109,6 +112,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             self.write();
         }
         self.record_change(now);
+        // How far an earlier bridge has taken the group's requests. `None`: no earlier bridge has offered the group.
         let point = self.inherited.take_group(group);
         let may_be_awaited = matches!(action::service_of(group), Some(GET_RESULT | CANCEL_GOAL));
         // Clients may have earlier requests to pick up, if a previous bridge offered the group or a goal is running.
@@ -118,6 +122,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             self.progress.offered.entry(group_id(group)).or_insert(created);
             return Ok(());
         }
+        // Read the requests that the clients still have, and keep those that no bridge has recorded.
         let mut calls = self.services.resume(now, group, id, node, endpoint, on_request)?;
         let taken: Vec<_> = calls.iter().map(Call::id).collect();
         match &point {
@@ -131,6 +136,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
         }
         self.progress.taken.extend(taken);
         self.progress.offered.insert(group_id(group), point.map_or(created, |point| point.since));
+        // An earlier bridge may have sent a request that is older than this proxy. `inherit` marks it as sent.
         let calls =
             calls.into_iter().map(|call| if call.info.source_timestamp < created { inherit(now, call) } else { call });
         for call in self.inherited.take_calls(|call| *call.group == *group).into_iter().chain(calls) {

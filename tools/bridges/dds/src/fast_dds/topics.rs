@@ -1,7 +1,8 @@
 //! DDS writers and readers of serialized messages, as safe wrappers of `rmw_fastrtps_cpp` (the plugin).
 //!
 //! A writer also combines the readers' acknowledgements ([`Deliveries`]) with the state of the send queues, to decide
-//! how each message is sent and when to pause. A name that does not begin with `/` is used on DDS unchanged.
+//! how each message is sent and when to pause. The send queues are the bridge's own, between Fast DDS and the network,
+//! and skip messages for a host that is behind. A name that does not begin with `/` is used on DDS unchanged.
 
 use super::interposition::sockets::{self, with_queues, ACKNOWLEDGEMENTS};
 use super::interposition::type_support;
@@ -64,6 +65,7 @@ pub(crate) struct DdsWriter {
     handle: Handle<sys::rmw_publisher_t>,
     keys: Option<Arc<KeyFields>>,
     is_latched: bool,
+    /// Where the datagrams of the last message went, and whether that message was longer than `SHORT_DATAGRAM`.
     last_message: Transmission,
     was_large: bool,
     /// The readers passed to the last `write`, and those passed to the last `review_deliveries`.
@@ -134,7 +136,8 @@ impl DdsWriter {
         }
     }
 
-    /// Which hosts get long datagrams (all their readers must be lossless), and which readers get a heartbeat at once.
+    /// Which hosts get long datagrams, and which readers get a heartbeat at once. A host gets long datagrams only if
+    /// the links of all its readers have low latency and count as free of losses.
     fn good_links(&self, now: Time, length: usize, readers: &[Guid]) -> GoodLinks {
         let mut good = GoodLinks::default();
         let (lossless, others): (Vec<_>, Vec<_>) = readers.iter().partition(|it| self.deliveries.is_lossless(now, it));
@@ -156,7 +159,8 @@ impl DdsWriter {
         (of_writer != u64::MAX && !self.node.setup.is_secured).then_some(Depth { of_writer, in_overload })
     }
 
-    /// Counts the messages that the send queues skipped. Unless `is_final`, reliable readers still get them on request.
+    /// Counts the messages that the send queues skipped during the last write. Unless `is_final`, the reliable readers
+    /// are left out, because they still get those messages on request.
     fn record_skipped(&mut self, is_final: bool) {
         self.skipped.clear();
         for reader in self.readers.iter().filter(|reader| is_final || !self.reliable_readers.contains(reader)) {
@@ -246,6 +250,7 @@ impl Writer for DdsWriter {
     }
 
     fn congestion(&mut self, now: Time) -> Option<Congestion> {
+        // A busy reader has recently lost several messages in a row, and has not acknowledged the last message yet.
         let is_throttled = self.was_large && !self.is_latched && self.deliveries.busy_readers(now).next().is_some();
         if !is_throttled {
             return sockets::is_congested(&self.last_message, |_| true).then_some(Congestion::Backlog);
@@ -255,6 +260,7 @@ impl Writer for DdsWriter {
         if !sockets::is_congested(&self.last_message, |host| free_hosts.contains(&host)) {
             return None;
         }
+        // Give up all messages but the last one, because their retransmissions would displace each other.
         self.deliveries.given_up = self.deliveries.written - 1;
         with_queues(|queues| queues.heartbeats.give_up_before(&self.guid, self.deliveries.written));
         Some(Congestion::Throttle)

@@ -5,7 +5,8 @@
 //! than its links finds out with [`SendQueues::is_congested`] that it should pause.
 //!
 //! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] (queue and
-//! socket) of its host. A host that falls too far behind skips whole messages.
+//! socket) of its host. A host that falls too far behind skips whole messages. A GAP is the RTPS message by which a
+//! writer declares messages irrelevant, so that a reader does not wait for them.
 
 mod filters;
 mod path;
@@ -99,7 +100,8 @@ impl<S: Socket> SendQueues<S> {
         let Some(path) = self.paths.get_mut(&key) else { return false };
         let rewritten = self.heartbeats.rewrite(&writer, bytes);
         let bytes = rewritten.as_deref().unwrap_or(bytes);
-        // A withheld history is dropped at its first transmission, and later only if it is for an excluded reader.
+        // Readers that must not get an old message (history) get GAPs. Its first transmission is dropped for all, and
+        // the other reliable readers then request it. A retransmission is dropped only for an excluded reader.
         if let Some(Verdict { gaps, is_for_excluded_reader }) = self.history_filter.check(&writer, bytes) {
             path.send(writer, port, &gaps, now);
             if is_for_excluded_reader || transmission.is_some() {
@@ -108,7 +110,8 @@ impl<S: Socket> SendQueues<S> {
         }
         let mut coalescer = None;
         if let Some(Transmission { destinations, sequence, depth, good_links, .. }) = transmission {
-            // A message's first datagram decides whether this host skips messages, and whether it gets long ones.
+            // The first datagram of a message to an address decides which messages that address skips, and whether a
+            // `Coalescer` joins the fragments into long datagrams. All ports of one path skip the same messages.
             let known = destinations.iter().position(|it| it.path == key && it.port == port);
             let index = known.unwrap_or(destinations.len());
             if known.is_none() {
@@ -126,6 +129,7 @@ impl<S: Socket> SendQueues<S> {
             }
             coalescer = destinations[index].coalescer.as_mut();
         }
+        // A message that only some readers may get is replaced by a copy for each of them, and GAPs for the others.
         if let Some(replacements) = self.backlog_filter.replace(&writer, bytes, now) {
             for replacement in replacements {
                 path.send(writer, port, &replacement, now);
@@ -167,8 +171,9 @@ impl<S: Socket> SendQueues<S> {
             let first_wanted = flow.as_ref().and_then(|flow| flow.first_wanted(message, transmission.depth?));
             let low_latency_readers = &transmission.good_links.low_latency_readers;
             if let (Some(first), Some(flow)) = (first_wanted, flow) {
-                // The host is overloaded. This heartbeat ends its wait for the skipped messages, and until then the
-                // previous one can be repaired. A GAP could hang Fast DDS, if another link has brought a fragment.
+                // The host is overloaded. Queue a heartbeat after the message, which ends the host's wait for the
+                // skipped messages. Until it arrives, the previous message can still be repaired. A GAP instead could
+                // hang Fast DDS, if another link has brought a fragment.
                 let datagram = self.heartbeats.add(&writer, &[ALL_READERS], &(first..=message));
                 flow.push(Queued { port, datagram, since: now, message });
                 transmission.given_up = transmission.given_up.max(first - 1);

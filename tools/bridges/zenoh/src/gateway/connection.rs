@@ -1,5 +1,10 @@
 //! Runs one link, from its handshake to its end. `outward` and `inward` carry batches between Zenoh's local socket and
 //! the network. `watch` closes the link with an error when its `Watchdog` finds that it should be reconnected.
+//!
+//! A *batch* is Zenoh's unit on the wire. The `Inspector` checks each batch against the quotas and rules, and turns it
+//! into *packets*, which have a priority. Outgoing packets wait in the `Queue`, and the `Pacer` limits how much of the
+//! long messages is in flight. A *standby* is a second connection to a peer, such as Wi-Fi in addition to a cable. It
+//! pauses its handshake until the active link has ended.
 
 #[cfg(test)]
 mod tests;
@@ -113,6 +118,7 @@ async fn close_local(mut local: UnixStream) {
     tokio::time::sleep(WRITE_FAILURE_TIME).await;
 }
 
+/// The tasks of a link run until one of them fails. Its error is the reason why the link ends.
 type End = io::Result<Infallible>;
 type ToZenoh<'a> = tokio::sync::Mutex<unix::WriteHalf<'a>>;
 
@@ -310,6 +316,7 @@ impl<'a> Connection<'a> {
         Ok(())
     }
 
+    /// Checks a batch, and updates the handshake and the watchdog with its content. Returns the packets that may pass.
     fn inspect(&self, state: &mut State<'a>, direction: Direction, batch: &Batch) -> io::Result<Vec<Packet>> {
         let not_zenoh = || because("it does not speak Zenoh; if it uses TLS, write tls/ before the address");
         let inspection = state.inspector.inspect(direction, batch).ok_or_else(not_zenoh)?;

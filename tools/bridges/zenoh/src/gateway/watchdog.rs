@@ -2,6 +2,8 @@
 //!
 //! A link has an *alternative* if a second connection to the same peer (a *standby*) waits in its handshake, or if a
 //! new connection would use another network interface. Such a link fails over as soon as TCP stalls.
+//!
+//! A Zenoh peer *declares* its keys, subscriptions and liveliness tokens, and `Keys` counts them for the quotas.
 
 use super::failure::because;
 use super::keys::Keys;
@@ -113,6 +115,7 @@ impl<'a> Watchdog<'a> {
     /// old link has expired.
     pub(super) fn check_failover(&mut self, peer: &Peer, link: &Arc<Link>) -> io::Result<bool> {
         let leads_to_bridge = !link.sites.lock().is_empty();
+        // A standby holds a weak reference to the link for which it waits.
         let has_standby = Arc::weak_count(link) > 0;
         self.has_alternative = leads_to_bridge && (has_standby || peer.has_new_route());
         let Some(tcp) = peer.tcp() else { return Ok(false) };
@@ -138,6 +141,7 @@ impl<'a> Watchdog<'a> {
         if declares_nothing {
             self.has_declared = Some(false);
         }
+        // `unrouted` counts the links in a row that were closed for lack of a route.
         let longest_unrouted = ROUTE_TIMEOUT * (1 << self.links.unrouted.load(Ordering::Relaxed).min(MAX_DOUBLINGS));
         if peer.tls_info.as_ref().is_some_and(|tls_info| tls_info.expiry < SystemTime::now()) {
             return Err(because("a certificate has expired"));

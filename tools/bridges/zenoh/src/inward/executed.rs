@@ -54,6 +54,7 @@ struct History {
     uncertain_up_to: i64,
     /// The number in the client's file.
     recorded: i64,
+    /// The caller's bridge has reported that all calls before this number are closed.
     oldest_open: i64,
     /// The executed requests by number, each with its response and the time of that response, while it is cached.
     calls: BTreeMap<i64, Option<(Time, Answer)>>,
@@ -104,6 +105,7 @@ impl Executed {
 
     /// Decides about a request. The caller [records](Self::record) a request before it executes it.
     pub(super) fn check(&mut self, now: Time, header: &CallHeader) -> Verdict {
+        // A caller that sends no `oldest_open` never repeats a request.
         let Some(oldest_open) = header.oldest_open else { return Verdict::Execute };
         let (client, sequence) = (header.attachment.gid, header.attachment.sequence);
         let history = self.clients.entry(client).or_insert_with(|| History::read(&self.context, now, &client));
@@ -114,6 +116,7 @@ impl Executed {
             (Some(Some((_, answer))), _) => Verdict::Answered(answer.clone()),
             (Some(None), _) => Verdict::Executed,
             (None, _) if sequence < history.oldest_open => Verdict::Closed,
+            // A repeated request, first sent at most `age` ago. It may have been executed although `calls` lacks it.
             (None, Some(age)) if sequence <= history.uncertain_up_to || now - age < history.complete_since => {
                 Verdict::Executed
             }

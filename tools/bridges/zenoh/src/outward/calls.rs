@@ -4,6 +4,9 @@
 //! Zenoh key (`Call::group`) are behind bridges, which recognize duplicates. An action's `get_result` request is
 //! idempotent and may wait for hours, so the limits on failures and time do not apply to it.
 //!
+//! Each attempt to send a request is a Zenoh *query*, and `Attempts` tracks them. `is_deduplicated` means that the
+//! receiving bridges recognize a repeated request. Start at `take`, then read `send` and `end_query`.
+//!
 //! A request is sent only after the bridge has announced all endpoints that were created earlier on its computer,
 //! because the service may publish to one of them. The request of a client that exits at once crosses only once. Such a
 //! client may appear in the node `_unknown` for a while, and with a `node:` rule its requests might not cross.
@@ -177,6 +180,7 @@ impl OutgoingCalls {
     ) -> Result<()> {
         let (key, id) = (entity.topic.clone(), RemoteService::of(entity));
         let on_request = inbox.callback(move || Event::LocalRequest(key.clone()));
+        // A group that has a proxy already (its forwarder) is served by another service, so this one is late.
         let has_others = self.open.services.forwarder(&entity.topic).is_some();
         self.open.add(now, &entity.topic, id, node, endpoint, on_request)?;
         if has_others {

@@ -1,5 +1,8 @@
 //! Sends the messages of one local publisher to `rmw_zenoh_cpp`, which has neither acknowledgements nor ends of
 //! streams.
+//!
+//! `Stream` gives access to the publisher's messages, and `Cursor` is the position in them. A remote subscription gets
+//! the history of a latched publisher by a Zenoh query, which `Latched` answers. All later messages are *live*.
 
 use crate::error::{link, Result};
 use crate::format::attachment::Attachment;
@@ -107,6 +110,7 @@ impl SampleSender {
         if self.until.is_some() {
             return Ok(Some(now + POLL));
         }
+        // Allow drops only if just the newest messages have to cross, and best effort or the user's setting permits.
         let may_drop = limits.newest.is_some() && (limits.is_best_effort || turn.budget.policy.drops());
         let has_room = self.cursor.sequence < stream.head() && turn.outbox.has_room(self.priorities.short, may_drop);
         let mut bytes = 0;
