@@ -1,5 +1,9 @@
 //! Replaces the socket functions. They wait in virtual time (see `transfer`), and report their addresses and peers to
-//! the supervisor (see `peers`).
+//! the supervisor (see `peers`), which decides whether each peer belongs to the run.
+//!
+//! `announce` passes an address to the supervisor before a call; its flag is true for the socket's own address.
+//! `report` and `report_named` pass the peer after the call; their flag is true for outgoing traffic. `report_io` makes
+//! the threads that wait for descriptors try again. At a `preemption::point`, the supervisor may hold the thread back.
 
 use crate::peers::{address_of, announce, option, report, report_named, NO_ADDRESS, SOL_SOCKET, UNUSED};
 use crate::protocol::{Timespec, NEVER};
@@ -66,6 +70,7 @@ pub unsafe extern "C" fn connect(socket: c_int, address: *const u8, size: u32) -
     // SAFETY: these are the caller's arguments.
     unsafe {
         let result = call(number::CONNECT, [socket as usize, address as usize, size as usize]);
+        // A datagram socket is reported at its first use: programs often connect one only to learn their own address.
         if !(option::<c_int>(socket, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM && UNUSED.insert(socket)) {
             report_named(socket, result, address, size, true);
         }

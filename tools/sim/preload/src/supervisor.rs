@@ -1,10 +1,13 @@
 //! Talks to the supervisor: sends requests, and maps the page of memory that the supervisor shares with all processes.
+//!
+//! A request is a call of `sched_getparam` with the negative number of the request as its PID. The seccomp filter
+//! hands that call to the supervisor. A serial number lets the supervisor recognize a restarted call.
 
 use crate::protocol::{request, Page, Timespec};
 use crate::system::{self, call, number, output, EINTR, ENOSYS};
 use core::sync::atomic::{AtomicPtr, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
-/// See [`request::HELLO`].
+/// A number from the supervisor that varies the addresses and hashes of objects. See [`request::HELLO`].
 pub static SALT: AtomicU64 = AtomicU64::new(0);
 
 /// Sends a request, and returns the answer or `EINTR`. Ends the process if the supervisor is gone.
@@ -63,7 +66,8 @@ pub fn now() -> u64 {
     page().now.load(Relaxed)
 }
 
-/// Uses up one unit of the page's fuel. At zero, the supervisor may preempt a signal handler or a busy thread.
+/// Counts down the page's `fuel`: how many more scheduling points the running thread may pass. At zero, this calls the
+/// supervisor, which may then preempt a signal handler or a busy thread.
 pub fn scheduling_point() {
     let fuel = page().fuel.load(Relaxed).saturating_sub(1);
     page().fuel.store(fuel, Relaxed);

@@ -1,5 +1,5 @@
-//! Receives and answers the calls that the filter hands over. A thread sleeps in its call until it gets the answer, or
-//! until a signal or a debugger interrupts it.
+//! Receives and answers the system calls that the seccomp filter hands to the supervisor (see seccomp_unotify(2)). A
+//! thread sleeps in its call until it gets the answer, or until a signal or a debugger interrupts it.
 
 use super::filter::ARCHITECTURE;
 use nix::errno::Errno;

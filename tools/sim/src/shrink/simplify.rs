@@ -1,5 +1,9 @@
 //! Turns the few remaining holds of a seed into `--delay` and `--switch` options that are easy to read, and that
 //! survive a change of the code.
+//!
+//! A *hold* delays a thread (`Hold::Stall`), or lets the others run first (`Hold::Switch`). Its place is an operation,
+//! such as a publish, or a preemption point (`Operation::At`): a location in the code, which moves when the code
+//! changes. Each simplification is tried in a whole run (a `Trial`), and is kept only if that run still fails.
 
 use super::reduce;
 use super::trials::Trials;
@@ -90,6 +94,7 @@ impl Simplifier<'_, '_> {
         Ok(())
     }
 
+    /// Rounds the length of a delay to a time such as 2 ms or 50 ms, with which the command still fails.
     fn round(&mut self, index: usize) -> Result<(), Error> {
         let Delay { pattern, hold: Hold::Stall(length) } = self.delays().swap_remove(index) else { return Ok(()) };
         let limit = self.trials.runner.options.longest_delay(pattern.operation);

@@ -1,5 +1,8 @@
 //! Decides where threads are *held*, that is, switched out or delayed: by the options, by the seed, or by the replay of
-//! a seed. A thread can be held before an operation, or at a hit of a preemption point.
+//! a seed. A thread can be held before an operation, such as a publish, or at a preemption point, such as a lock.
+//!
+//! A *hit* is one pass through a preemption point. The preloaded library gives each hit a random *ticket*, and reports
+//! only the hits that an option or the replay names (*watched*), or whose ticket is below the `chance` (*drawn*).
 
 use super::world::World;
 use crate::error::Error;
@@ -74,6 +77,7 @@ impl<'a> Holds<'a> {
         let is_program_start = event.point.operation == Operation::Start && !event.point.is_node();
         let drawn = match &mut self.strategy {
             None => None,
+            // The seed never delays the start of the command itself. Other programs share a limit with their ancestors.
             Some(_) if is_program_start && world.members.thread(id).pid == world.command => None,
             Some(strategy) if is_program_start => {
                 let used = &mut world.members.process_of(id).inherited.start_delay;
@@ -95,6 +99,7 @@ impl<'a> Holds<'a> {
             Some(strategy) if is_drawn => strategy.hold(id, &candidates(world), ticket, world.now()),
             _ => None,
         };
+        // For a line of Python, `file` is the address of its path in the thread's memory. For compiled code it is 0.
         let what = match file {
             0 => format!("{location:#x}"),
             _ => {
@@ -131,6 +136,7 @@ impl<'a> Holds<'a> {
         }
         event.delay = total.map_or(0, Hold::length);
         event.time = world.now() + event.delay;
+        // Add only the part of this delay that overlaps no earlier one.
         self.total += event.time.saturating_sub(self.held_until.max(world.now()));
         self.held_until = self.held_until.max(event.time);
         if total.is_none_or(|hold| hold == Hold::Stall(0)) {

@@ -2,6 +2,10 @@
 //!
 //! The scheduler must not decide anything while a thread runs. A running thread usually just makes its next call. If no
 //! call comes, the supervisor polls `/proc` to find out what the thread does.
+//!
+//! A *supervised* call is a system call that the seccomp filter hands to the supervisor, and `world.receive` waits for
+//! the next one. A thread is *parked* while it sleeps in such a call. `world.arrivals` lists the threads that have made
+//! a call outside their turn, until `schedule_arrivals` hands them to the scheduler in a repeatable order.
 
 use super::members::{Control, ThreadState};
 use super::world::{NewChild, World};
@@ -160,6 +164,7 @@ pub fn await_thread(world: &mut World, id: ThreadId) {
         }
         pause = (pause * 2).min(MAX_PAUSE);
         match activity {
+            // The thread sleeps in a call that is not supervised. `is_outside`: the library expects that sleep.
             Activity::Sleeping(number) if !world.page.is_outside.load(Relaxed) => {
                 if sleeping_checks == 0 {
                     asleep_since = Instant::now();

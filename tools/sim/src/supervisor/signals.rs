@@ -1,4 +1,7 @@
-//! Signals between the processes of a run. They are queued, and sent while no thread runs.
+//! Signals between the processes of a simulated run. They are queued, and sent while no thread runs.
+//!
+//! The `serve_` methods answer an intercepted system call: `PROCEED` lets the kernel make the call, and `value(0)`
+//! returns success without it.
 
 use super::futex;
 use super::quiescence::{self, Restarts};
@@ -132,7 +135,7 @@ fn end_turn_soon(world: &mut World) -> Served {
     value(0)
 }
 
-/// Makes each signal handler stop at its first scheduling point.
+/// Makes each signal handler stop at its first scheduling point, where it calls the supervisor because `fuel` is zero.
 pub fn prepare_for_handlers(world: &mut World) {
     world.restarted.clear();
     world.page.fuel.store(0, Relaxed);
