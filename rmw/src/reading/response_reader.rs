@@ -1,5 +1,8 @@
 //! How a client reads responses. Each service has a table with one ring for each client, and marks the client after it
 //! has responded. The client keeps a watermark for each service, and reads only the services of marked classes.
+//!
+//! Start at `take_next`: `poll` moves the marks into `active`, `unread` finds the next response, `read` passes it on,
+//! and `prune` deactivates the classes that have nothing left. The counting methods serve the user's callback.
 
 use std::sync::Arc;
 
@@ -319,7 +322,8 @@ impl ResponseReader {
         Ok(words.is_registered(&service.slot).then_some(head))
     }
 
-    /// Reads the next response of one service. `Ok(None)`: that response is gone.
+    /// Reads the next response of one service. `Ok(None)`: that response is gone, or has to be tried again. After an
+    /// outer error the response stays unread. An inner error comes from `sink`, and the response is consumed.
     fn read(
         &mut self,
         context: &Context,
@@ -345,6 +349,7 @@ impl ResponseReader {
             }
             Some(sink(Incoming::of(&meta, body)).map(|()| meta))
         });
+        // `Lapped` means that the response was retired. Any other miss in the ring of a live service means damage.
         let is_damaged = read.as_ref().is_err_and(|miss| *miss != ReadError::Lapped)
             && context.registry().graph().slot_state(slot.id) == Some(SlotState::Live);
         let read = match read {

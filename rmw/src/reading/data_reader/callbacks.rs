@@ -1,5 +1,6 @@
 //! What the callback thread does with a reader: it counts new samples for the user's callback, and runs the content
-//! filter. [`Countable`] documents the methods.
+//! filter. A *count* finds out how many samples have arrived. It is *incomplete* if it stops early, for example at a
+//! sample that cannot be mapped now, and is then repeated. [`Countable`] documents the methods.
 
 use std::sync::{Arc, Weak};
 

@@ -1,5 +1,6 @@
-//! Reading samples from disk: history that a publisher's ring never had, or no longer has. The publisher's [`Notice`]
-//! has the location of its journal. A *shortage* here is a temporary lack of file descriptors or memory.
+//! Reading samples from disk: history that a publisher's ring never had, or no longer has. A publisher writes the
+//! location of its journal into a file, its [`Notice`]. A *source* is the reader's entry for one publisher. A
+//! *shortage* here is a temporary lack of file descriptors or memory.
 //!
 //! The reader numbers the samples of a journaled source as the journal does. It tries the ring first, and then the
 //! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`).
@@ -62,6 +63,7 @@ impl Journals {
                     let link = JournalLink::Postponed(error.raw_os_error().unwrap_or(libc::ENOMEM));
                     sources.set_journal(index, link);
                     postponed = postponed.or(Some(link));
+                    // Force another scan, which tries the notice again.
                     sources.generation = None;
                 }
             }
@@ -80,6 +82,7 @@ impl Journals {
     /// Connects a source to its journal. From then on the reader numbers the source's samples as the journal does.
     fn link(&mut self, sources: &mut Sources, index: usize, notice: Notice, folder: Option<Arc<Folder>>) {
         let Notice { journal: id, base, folder: root } = notice;
+        // Find the last message that earlier publishers of this journal provide. The new source continues after it.
         let mut read = self.get(id).and_then(|known| known.read);
         for other in 0..sources.len() {
             let predecessor = &sources[other];
@@ -130,6 +133,7 @@ impl Journals {
     /// For a reader that joins at message `join_bound`: the number before the first message to read from disk. `None`:
     /// the reader gets nothing older than what the ring has after `start`.
     fn start_of_history(&mut self, sources: &Sources, source: &Source, start: u64, join_bound: u64) -> Option<u64> {
+        // The last message that is too old for the reader's queue. With `ReadJournal`, none is too old.
         let too_old = if sources.window.overflow == Overflow::ReadJournal {
             0
         } else {
@@ -164,7 +168,8 @@ impl Journals {
 
 /// Reading journals.
 impl Journals {
-    /// Calls `visitor` with one message from disk. `Ok(None)`: the disk does not have the message.
+    /// Calls `visitor` with one message from disk. `Ok(None)`: the disk does not have the message. `cursor.trust`
+    /// passes the publisher's head to the cursor, whose buffer may hold a message that was never published.
     #[cold]
     pub(super) fn visit<R>(
         &mut self,

@@ -1,5 +1,8 @@
 //! Reading one sample of a [`Source`]: from the data writer's ring buffer, or else from its journal or from its table
-//! of keys.
+//! of keys. That table has a small ring for each key, with copies of the key's newest samples.
+//!
+//! `sequence` is always the reader's number for a sample, which is the journal's number if there is a journal.
+//! `Source::in_ring` converts it to the number in the data writer's ring.
 
 use std::collections::HashMap;
 
@@ -114,6 +117,7 @@ impl Samples {
             let found = key_index::with_entry(&memory, table, stored.entry, |entry| {
                 let read =
                     ring::read(&memory, entry.ring(), source.context, stored.number, &hazard, buffer, |meta, body| {
+                        // The copy in a key's ring begins with the sample's number in the data writer's ring.
                         let (number, body) = body.split_word()?;
                         let is_wanted = u64::from_le_bytes(number) == source.in_ring(sequence)
                             && entry.is_current(table)
@@ -276,6 +280,7 @@ impl Samples {
         if !is_registered(sources, source) {
             return last - after;
         }
+        // The table has only a total of its drops and the newest dropped number. `known` is the part already counted.
         let known = &mut self.keys.entry(source.id).or_default().known_drops;
         let among_these = source.in_ring(last).min(drops.newest).saturating_sub(source.in_ring(after));
         let new = drops.count.saturating_sub(*known).min(among_these);

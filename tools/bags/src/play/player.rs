@@ -1,5 +1,8 @@
 //! The player's publishing thread. It pops items from the prefetch queue, and publishes each message when it is due: by
 //! the wall clock, or in a lock-step run when the nodes have handled the previous message.
+//!
+//! Start at `play`, the main loop. `at` is always the position: it holds the next message, and the *schedule* that maps
+//! log times to the wall clock. An `offer` is a played topic with its publishers.
 
 use super::clock::{self, Clock};
 use super::control::{Control, Item, ALL_STEPS};
@@ -108,6 +111,7 @@ impl Player {
         if let Err(error) = &server {
             on_event(PlayEvent::Warning(format!("the player has no services: {error}")));
         }
+        // Read the subscriptions' loss counters before playing, so that the report has only the losses of this run.
         let earlier_losses = EarlierLosses::read(self.node.context())?;
         let mut end = self.play(on_event);
         self.stepper = None;
@@ -321,6 +325,7 @@ impl Player {
                 clock.publish(message.time);
             }
         }
+        // `sender` identifies the recorded publisher. `admit` assigns one of the player's publishers to a new sender.
         if let Some(warning) = offer.admit(&self.node, message.sender) {
             on_event(PlayEvent::Warning(warning));
         }
@@ -350,6 +355,7 @@ impl Player {
         }));
     }
 
+    /// Waits, if the options ask for it, until the reliable subscriptions have taken all. Returns how many have not.
     fn wait_for_acked(&self) -> Result<usize> {
         let Some(budget) = self.options.wait_for_acked else { return Ok(0) };
         let until = if budget.is_zero() { None } else { Instant::now().checked_add(budget) };

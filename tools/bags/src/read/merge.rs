@@ -1,7 +1,8 @@
 //! Merges the messages of several bags by log time. Messages with equal times keep the order of the bags.
 //!
 //! A *track* is a list of files that are read one after the other. A track is opened when its first message is due, so
-//! only files that overlap in time are open together.
+//! only files that overlap in time are open together. `open` first *surveys* each file for its topics and times, and
+//! `next` then returns the messages. A *packed* file is compressed as a whole.
 
 use super::bag::{recordings_among, Bag};
 use super::listing::Listing;
@@ -144,6 +145,8 @@ impl Merge {
             let listing_of = |path: &Path| listings.get(&real_path(path)).unwrap_or(&bag.listing).clone();
             let new = files.iter().filter(|path| known.insert(real_path(path)));
             let files: Vec<_> = new.map(|path| (path.clone(), listing_of(path))).collect();
+            // `times` covers all log times of the track. `ends` has the start of its first file and the end of its
+            // last one. The two differ if a clock was set back.
             let mut times = None;
             let mut ends: Option<(u64, u64)> = None;
             for (path, listing) in &files {
@@ -175,6 +178,7 @@ impl Merge {
             let first = times.map_or(0, |(first, _)| first);
             self.tracks.push(Track { files, first, ..Track::default() });
         }
+        // If each file has a message count, report a total that is below the one in `metadata.yaml`.
         if counts.len() == bag.files().count() {
             let messages = counts.into_iter().fold(0, u64::saturating_add);
             self.topics.problems.extend(bag.listing.counts.shortfall(messages));
@@ -201,8 +205,9 @@ impl Merge {
         store.survey(&mut self.topics, listing)
     }
 
-    /// Restarts reading at a log time. The latched messages from before that time come first. With `has_episodes`, a
-    /// later log time does not imply a later message, so none of them can be skipped as replaced.
+    /// Restarts reading at a log time. The latched messages from before that time come first. `has_episodes`: the
+    /// recorder's clock was set back. A later log time then does not imply a later message, so no latched message can
+    /// be skipped as replaced.
     pub(crate) fn start_at(&mut self, start: u64, has_episodes: bool) {
         self.topics.start = start;
         for track in &mut self.tracks {
@@ -224,6 +229,7 @@ impl Merge {
         let start = self.topics.start;
         let earlier = self.tracks.iter_mut().filter(|track| track.first < start);
         let mut searches: Vec<_> = earlier.map(|track| (track.look_back(&mut self.topics), track)).collect();
+        // If the files do not identify publishers, the latched messages of different tracks replace each other.
         if searches.len() > 1 {
             let sharing = searches.iter_mut().filter(|(_, track)| !track.may_have_senders());
             Lookback::share(&mut sharing.map(|(search, _)| search).collect::<Vec<_>>(), &self.topics);

@@ -1,8 +1,11 @@
 //! Takes the messages of all recorded topics, and passes them to the [`Output`].
 //!
-//! Each *round* drains every subscription up to the time at which the round began. If the clock was set back, all
-//! topics finish the old episode before a new file begins for the next one. A *black box* is a recorder that keeps only
-//! the last seconds; a *snapshot* writes out messages that were buffered in memory.
+//! Each *round* drains every subscription up to the time at which the round began. A topic's `Tap` has the
+//! subscriptions that are needed to read all its publishers. A *black box* is a recorder that keeps only the last
+//! seconds; a *snapshot* writes out messages that were buffered in memory.
+//!
+//! A new *episode* begins whenever the clock is set back. Readers sort a file by log time, so all topics finish the
+//! old episode before a new file begins for the next one.
 
 use super::clock::{wall_time, LogClock};
 use super::discovery::{Found, NewTopic};
@@ -238,6 +241,7 @@ impl Intake {
                 on_event(Event::Warning(text));
             }
             if message.episode > Some(self.clock.episode()) {
+                // `take` has appended the message to the output's chunk. Move it out, to wait for its episode.
                 self.postponed.push((topic.key.clone(), message, output.chunk.newest().to_vec()));
                 output.chunk.drop_newest();
                 return Ok(true);

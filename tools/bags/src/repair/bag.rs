@@ -66,6 +66,7 @@ pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<
         Err(Error::Description { path, .. }) => Bag::in_folder(folder_of(&path), None)?,
         found => found?,
     };
+    // Validate all files first. One that cannot be repaired does not stop the others, but blocks `metadata.yaml`.
     let mut checked = Vec::new();
     let mut obstacles = Vec::new();
     let mut failure = None;
@@ -90,6 +91,8 @@ pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<
     for text in checked.iter().filter_map(|file| counts.short_copy_of(file)).chain(shortfall) {
         on_event(RepairEvent::ShortCopy(text));
     }
+    // Prepare the new `metadata.yaml` while the files still show their damage. For a single file, that is the
+    // `metadata.yaml` that lists it.
     let update = match bag.folder {
         _ if failure.is_some() => None,
         Some(_) => describe(&bag, &checked, on_event)?,
@@ -191,6 +194,7 @@ fn describe(bag: &Bag, checked: &[Contents], on_event: &mut dyn FnMut(RepairEven
     if files.iter().any(|file| file.ending == Ending::Growing || is_other(file)) {
         return Ok(None);
     }
+    // `is_recorded`: `shoal record` has written all files. `stock` checks what rosbag2 needs of `metadata.yaml`.
     let is_recorded = files.iter().all(|file| is_own(&file.path));
     let is_as_listed = left_out.is_empty() && bag.deviations.is_empty() && stock::accepts(bag, &files);
     if is_as_listed && bag.metadata.as_ref().is_some_and(|metadata| is_right(metadata, &files, is_recorded)) {

@@ -1,4 +1,7 @@
 //! One turn, as the player sees it, and the time limit of a step.
+//!
+//! In a lock-step run the player publishes a message, and then lets one context (`Member`) at a time handle its
+//! messages, until none has work left. All that is one *step*. A turn is given and finished in a cell of the registry.
 
 use std::time::{Duration, Instant};
 

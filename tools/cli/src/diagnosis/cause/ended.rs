@@ -40,6 +40,8 @@ impl Ended {
     /// The departed entities that `is_wanted` accepts, the latest first. Skips tools, viewers and restarted nodes.
     pub fn all(host: &Host, domain: &Domain, is_wanted: impl Fn(&Detail) -> bool) -> Vec<Ended> {
         let now = Deadline::now().nanos();
+        // Each item is `(detail, ago, died)`. `dead`: killed, and not reaped yet. `destroyed`: destroyed properly, but
+        // kept for its unread messages. `departed`: no longer in the graph, with a record of when and how it left.
         let dead = domain.snapshot.dead.iter().map(|detail| (detail, None, true));
         let destroyed = domain.snapshot.destroyed.iter().map(|detail| (detail, None, false));
         let departed = domain.departed.iter().map(|exited| {
@@ -133,6 +135,7 @@ pub fn restarts(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Findin
     let unreaped =
         domain.snapshot.dead.iter().map(|detail| (detail, domain.observer().stats(detail).and_then(|it| it.gone)));
     let ends = unreaped.chain(domain.departed.iter().map(|exited| (&exited.detail, Some(exited.gone))));
+    // For each restarted node: the contexts of its dead predecessors. `gone` records how an entity left, if known.
     let mut deaths: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
     for (detail, gone) in ends.filter(|(detail, _)| !is_builtin(&detail.name) && !domain.snapshot.is_remote(detail)) {
         if gone.is_some_and(|gone| !gone.died || gone.has_succeeded) {

@@ -3,6 +3,10 @@
 //! `spans` turns each log into spans, in which the thread ran a callback or other work, and [`Timing`] answers queries
 //! about them. A span is open if its work is still running. It is exact if its end was observed; otherwise its length
 //! is an upper bound. A `slot` argument is the registry index by which events identify an endpoint.
+//!
+//! An event's `subject` is that index for a take or a send, and identifies the wait set for a wait. A *reader* is a
+//! subscription, service or client. A *pool* is the threads of a multi-threaded executor, which share one wait set.
+//! `from` and `now` are the start and the end of the measurement, in ns of CLOCK_MONOTONIC.
 
 mod spans;
 
@@ -41,6 +45,7 @@ pub struct Starvation {
 }
 
 impl ThreadLog {
+    /// The waits of all kinds: those that sleep, those that find something at once, and those with a timeout of zero.
     fn waits(&self) -> impl Iterator<Item = &Event> {
         self.runs.iter().flatten().filter(|event| matches!(event.step, Step::Wait | Step::Find | Step::Poll))
     }
@@ -385,6 +390,7 @@ impl Timing {
         let since = sends().map(|send| send.time).max()?.min(self.from);
         let mut delays: BTreeMap<bool, Vec<u64>> = BTreeMap::new();
         for send in sends().filter(|send| send.time >= since) {
+            // The delay counts from the callback that has sent the message, or else from the last take before the send.
             let earlier = &takes[..takes.partition_point(|span| span.begin <= send.time)];
             let around = earlier.iter().rfind(|span| span.end >= send.time && span.sends.contains(send));
             if let Some(span) = around.or(earlier.last()) {
