@@ -1,5 +1,9 @@
 //! Creates and removes the proxies in the domain, until they match the [`Imports`] from DDS. Also delivers the data of
 //! senders that left before they got a proxy, and reports topics that move between the Zenoh bridge and this one.
+//!
+//! An *expected reader* is a DDS reader that gets messages without a proxy, through a relay that the graph does not
+//! show. Its node is not known yet, or it is left to a Zenoh link that is silent. A *timestamping bridge* is a remote
+//! DDS bridge that passes source timestamps on. Only then can a duplicate that came through Zenoh be recognized.
 
 use crate::discovery::Graph;
 use crate::entity::Guid;
@@ -195,6 +199,7 @@ impl Proxies {
             Kind::Publisher => {
                 let can_deduplicate = self.imports.timestamping_bridges.contains(&guid.participant());
                 let key = if can_deduplicate { *key } else { None };
+                // With `names`, a message that both bridges carry is published only once.
                 let names = key.and_then(|key| self.handover.message_names(key, history(&endpoint.qos) > 0));
                 routes.inward.add_writer(now(), guid, &node, endpoint, *is_forwarded, names)
             }
@@ -229,6 +234,7 @@ const LOST_IN_HANDOVER: &str =
 
 /// Logs the topics that move between the bridges, with a warning if messages may be lost or repeated.
 fn report_handovers(before: &Imports, imports: &Imports) {
+    // A publisher has moved if one decision shows it through DDS (`shown`), and the other leaves it to Zenoh (`left`).
     let directions = [(before, imports, false), (imports, before, true)];
     for (shown, left, is_to_dds) in directions {
         let direction = if is_to_dds { "Zenoh to DDS" } else { "DDS to Zenoh" };

@@ -1,7 +1,8 @@
 //! The state of an active bridge. It keeps the mirrors and proxies in step with the two graphs: see [`Session::sync`].
 //!
-//! [`Exports`] and [`Imports`] decide what should exist, and [`Mirrors`] and [`Proxies`] create it. The data crosses
-//! through the [`Routes`], [`Reconnection`] handles interruptions, and [`Failover`] stands in for a silent Zenoh link.
+//! [`Exports`] decides which local entities appear on DDS, and [`Mirrors`] creates them there. [`Imports`] decides
+//! which DDS entities appear in the domain, and [`Proxies`] creates them. The data crosses through the [`Routes`].
+//! [`Reconnection`] handles interruptions, and [`Failover`] moves topics to DDS while a Zenoh link is silent.
 
 use crate::checkpoint::Checkpoint;
 use crate::discovery::Graph;
@@ -45,7 +46,7 @@ const UNCHECKED_TYPES: &str = "its publishers have no type hashes, so the bridge
 
 const TWO_FORWARDERS: &str = "If that is the same node, its messages arrive twice: give --forward to only one bridge";
 
-/// The note of a bridge with `--forward`. The other DDS bridges of the domain then keep histories for it.
+/// The note (a file in the domain) of a bridge with `--forward`. The other DDS bridges then keep histories for it.
 const FORWARDS: &str = "forwards";
 
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.
@@ -137,6 +138,7 @@ impl Session {
         }
         let more = (handled == MAX_EVENT_BATCH).then(now);
         let due = least([more, outgoing_calls.retry_responses(now()), inward.renew_leases(now())]);
+        // A failover is possible only if a Zenoh bridge of the domain shows some of the DDS endpoints.
         let Imports { left_to_zenoh, in_both, .. } = &self.proxies.imports;
         let is_beside_zenoh = !left_to_zenoh.is_empty() || !in_both.is_empty();
         if is_beside_zenoh && self.failover_due <= now() {
@@ -194,6 +196,7 @@ impl Session {
         if let Some(graph) = self.mirrors.participants.new_graph(now()) {
             self.graph = graph;
         }
+        // Find the Zenoh bridges of the domain, and decide what to export.
         let entries = member.entries()?;
         self.proxies.handover.follow(&entries);
         let dds_sites = bridges(&self.graph).into_values().collect();
@@ -229,6 +232,7 @@ impl Session {
         for (name, trouble) in imports.troubles().into_iter().filter(|(name, _)| !known.contains_key(name)) {
             log::warn!("{name:?}: {trouble}");
         }
+        // Apply the decisions to the domain, and then to DDS. The mirrors may need several calls (`unfinished`).
         self.proxies.update(imports, &mut self.routes);
         self.proxies.deliver_last_messages(&self.graph, &self.exports, &mut self.routes);
         self.announce_reachable();
@@ -236,6 +240,7 @@ impl Session {
         let unfinished = self.mirrors.update(std::mem::take(&mut self.exports.wanted), &in_use, &mut self.routes);
         self.mirror_departed_clients(&entries, options);
         self.proxies.replace_outdated(&mut self.routes);
+        // Sync again when an endpoint has waited long enough for its node's announcement, or a handover ends.
         let Imports { unannounced, handovers, .. } = &self.proxies.imports;
         let waits = unannounced.values().map(|since| *since + ANNOUNCEMENT_DELAY).chain(handovers.values().copied());
         Ok(least([unfinished, waits.filter(|end| *end > start).min(), self.mirrors.participants.graph_due()]))
@@ -261,6 +266,7 @@ impl Session {
             let node = self.mirrors.participants.own_node();
             match new_caller(gid, node, &client, guid.participant().is_cyclone(), self.inbox.clone()) {
                 Ok(caller) => {
+                    // The client has left, so the caller exists only for the requests that wait.
                     outgoing_calls.add_client(gid, caller);
                     outgoing_calls.remove_client(now(), &gid);
                 }

@@ -1,7 +1,11 @@
 //! Chooses the next entries of a feed, and collects them in a batch for one frame.
 //!
-//! An entry comes from the publisher's ring, through the content filters if there are any, or from its work queue. The
-//! [sender](crate::sender) decides when a batch may go.
+//! An *entry* is a message, or an event such as the end of a day. Entries have a `number` in the feed, and messages a
+//! `sequence` number from their publisher. A message comes from the publisher's ring, through the content filters if
+//! there are any, or from its work queue. The [sender](crate::sender) decides when a batch may go.
+//!
+//! The sender begins each *round*, one attempt to run the feed, with an *offer*. The receiver answers with its last
+//! entry, and confirms later entries with *receipts*.
 
 use crate::filter::FilterQueues;
 use crate::frame::{Entry, Id, Item, Position, Receipt};
@@ -59,22 +63,25 @@ struct Start {
 pub(crate) struct Batcher {
     /// How many messages the publisher keeps for late joiners.
     history: u64,
+    /// The position in the publisher's stream. The messages up to its `bound` are history.
     pub(crate) cursor: Cursor,
     /// The number of the last entry.
     pub(crate) number: u64,
     /// The bytes of the longest message so far.
     pub(crate) longest: usize,
-    /// The publisher's last message, and when the sender first saw it.
+    /// The sequence number of the publisher's last message, and when the sender first saw that message.
     head: (u64, Time),
     /// `None` once those messages have been sent.
     start: Option<Start>,
     pub(crate) dropped_at_start: u64,
+    /// The losses that no entry reports, such as those of a forwarding bridge.
     pub(crate) upstream: Upstream,
     pub(crate) filter: FilterQueues,
     pub(crate) work: Option<Work>,
     /// The sequence numbers of the messages whose bytes the receiver has kept from an earlier round.
     held: Vec<u64>,
     pub(crate) too_long: Vec<TooLong>,
+    /// An outdated message was sent only because one subscription has a deeper queue than another.
     pub(crate) has_sent_stale: bool,
 }
 
@@ -97,6 +104,7 @@ impl Batcher {
         self.cursor.add_history(stream.head(), self.history, stream.has_key_history());
     }
 
+    /// `demands` lists the remote subscriptions that have a content filter, or consume a work queue.
     pub(crate) fn begin_round(&mut self, demands: Vec<(Id, Demand)>, held: Vec<u64>) {
         self.upstream.begin_round();
         self.held = held;
@@ -178,6 +186,7 @@ impl Batcher {
     ) -> Result<Option<Time>> {
         let Step { now, stream, .. } = *step;
         if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
+            // In a work queue the items are claimed, so the cursor only marks how far all of them are acknowledged.
             self.cursor.sequence = work.queue.floor(stream.head());
         }
         for _ in 0..MAX_MESSAGES_PER_TURN {

@@ -175,6 +175,7 @@ impl ActionCalls {
         }
         let client = call.reply.id.client;
         self.calls.push(call);
+        // Keep only the client's newest `CLIENT_DEPTH` responses.
         let answered = |call: &&Call| call.reply.id.client == client && matches!(call.state, State::Answered(_));
         if let Some(surplus) = self.calls.iter().rev().filter(answered).nth(CLIENT_DEPTH).map(|call| call.reply.id) {
             self.remove(surplus);
@@ -209,6 +210,7 @@ impl ActionCalls {
         if !self.is_saved || self.calls.len() < before {
             self.save();
         }
+        // Continue the newest calls of each reachable client, once the client has had time to find the bridge again.
         let mut due = Vec::new();
         let mut counts = HashMap::<Guid, usize>::new();
         for call in self.calls.iter_mut().rev().filter(|call| is_reachable(call.reply.id.client)) {

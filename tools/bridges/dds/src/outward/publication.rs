@@ -2,6 +2,10 @@
 //!
 //! A [`Cursor`] reads the publisher's ring through a relay. While a rate limit or a congested link makes the writer
 //! pause, the messages stay in the ring, and [`Publication::limits`] decides which of them are skipped afterwards.
+//!
+//! All message numbers here are the publisher's. `cursor.sequence` is the last message that was read or skipped.
+//! `progress.head` is the newest message, `progress.bound` the last one before the relay joined, and `progress.base`
+//! the last one that earlier publishers have left in the journal.
 
 use super::backlog::Backlog;
 use super::lingering::LingeringWriters;
@@ -62,11 +66,13 @@ pub(super) struct Publication {
     heartbeat: Option<Heartbeat>,
     /// When the first message began to wait for the readers, and the last message of the burst that it belongs to.
     first_burst: Option<(Time, u64)>,
-    /// What the checkpoint has: see [`record_progress`](Self::record_progress). `None`: the checkpoint was not read yet.
+    /// This publisher's value in the checkpoint, the file from which a restarted bridge continues: see
+    /// [`record_progress`](Self::record_progress). `None`: the checkpoint was not read yet.
     recorded: Option<u64>,
     /// Messages from before the relay joined are sent if they were published after this time: see
     /// [`go_back`](Self::go_back).
     since: Option<Time>,
+    /// Keeps a message that has waited from the volatile readers that have appeared meanwhile.
     backlog: Backlog,
     overload: Overload,
     losses: Losses,
@@ -209,7 +215,8 @@ impl Publication {
             if open > 0 {
                 due = Some(now + ACKNOWLEDGEMENT_POLL);
             }
-            // The publisher need not keep what the writer has replaced.
+            // Report the last message that the reader has taken, and the last that counts as arrived. The publisher
+            // need not keep what the writer has replaced, so at most the writer's depth counts as not arrived.
             let kept = self.mirror.as_ref().map_or(0, |mirror| open.min(depth(&mirror.endpoint.qos)));
             Some((sent.saturating_sub(open), sent.saturating_sub(kept)))
         });
@@ -330,6 +337,7 @@ impl Publication {
             return None;
         }
         let head = self.publisher.progress.head;
+        // The messages of the first `MAX_FIRST_BURST_TIME` count as one burst. A later message ends the wait.
         let (begun, last) = self.first_burst.get_or_insert((now, head));
         if now - *begun <= MAX_FIRST_BURST_TIME {
             *last = head;

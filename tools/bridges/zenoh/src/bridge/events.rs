@@ -1,4 +1,5 @@
-//! Handles the events that other threads send to the main loop.
+//! Handles the events that other threads send to the main loop. A *token* is a Zenoh liveliness token, by which a
+//! remote bridge, node or endpoint announces itself. A *frame* is a message of the feed protocol between two bridges.
 
 use super::Bridge;
 use crate::format::frame::{parse_bridge_token, Frame, FrameBody, Site};
@@ -16,6 +17,7 @@ const ROUTES_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_EVENTS_PER_PASS: usize = 1024;
 
 impl Bridge {
+    /// Returns when to call again even without a new event.
     pub(super) fn handle_events(&mut self) -> Option<Instant> {
         let events: Vec<_> = self.events.try_iter().take(MAX_EVENTS_PER_PASS).collect();
         let more = (events.len() == MAX_EVENTS_PER_PASS).then(Instant::now);
@@ -92,6 +94,7 @@ impl Bridge {
 
     /// Handles a frame. All bridges of this domain receive it, but only the one with the sender's proxies answers.
     fn on_frame(&mut self, frame: Frame) {
+        // `Closed` may answer a probe, by which this bridge checks whether a silent site is reachable over TCP or UDP.
         let answer = (frame.body == FrameBody::Closed).then_some((frame.feed, frame.round));
         if let Some(fallback) = self.silence.on_frame(now(), frame.from, answer) {
             self.senders.on_reachable(frame.from, fallback);
@@ -101,6 +104,7 @@ impl Bridge {
             return;
         }
         if frame.body == FrameBody::Closed {
+            // If this answers the probe after a withdrawn token, the link works, so that entity was deleted.
             self.confirm_gone(frame.from, frame.feed);
         }
         match &frame.body {

@@ -1,4 +1,8 @@
-//! Receives the feeds of the publishers on other computers.
+//! Receives the feeds of the publishers on other computers, each with a `FeedReceiver` that publishes through a proxy.
+//!
+//! A sending bridge begins with an `Offer` frame. Once that is accepted, its `Entries` frames carry the messages, and
+//! its `Alive` frames the publisher's liveliness. A stream's watermark here is how far its messages were published or
+//! counted as lost. The watermark outlives the proxy, so that the next proxy counts no loss twice.
 //!
 //! Zenoh's threads handle the `Entries` and `Alive` frames of known feeds themselves, so no message waits for the
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
@@ -56,6 +60,7 @@ pub(crate) struct FeedReceivers {
     _frames: Subscriber<()>,
 }
 
+/// Handles a frame in a thread of Zenoh. The frame is the sample's attachment, and its messages are the payload.
 fn receive(all: &Feeds, watermarks: &Mutex<Watermarks>, inbox: &Inbox, sample: &Sample) {
     let Some(frame) = sample.attachment().and_then(|attached| Frame::parse(&attached.to_bytes())) else { return };
     let known = all.lock().get(&frame.feed).cloned();
@@ -73,6 +78,7 @@ fn receive(all: &Feeds, watermarks: &Mutex<Watermarks>, inbox: &Inbox, sample: &
             let (now, before) = (now(), feed.receiver.due());
             feed.counter.add(feed.receiver.take(now, frame.round, (entries, timing), sample.payload()));
             feed.record_watermark(now, watermarks);
+            // The main loop has to learn the new time at which to poll this feed.
             if feed.receiver.due() != before {
                 inbox.send(Event::Received(frame.feed));
             }
@@ -152,6 +158,7 @@ impl FeedReceivers {
                 let watermarks = self.watermarks.clone();
                 self.with(id, |feed| {
                     let answer = feed.receiver.accept(now(), round, &offer, extension.is_some());
+                    // No entry has arrived yet, so continue from the watermark of an earlier proxy.
                     if feed.receiver.sequence().is_none() {
                         let stream = feed.stream.insert(stream_id(&feed.key, offer.origin));
                         feed.receiver.resume(watermarks.lock().get(*stream).unwrap_or_default());

@@ -1,4 +1,7 @@
 //! Tracks the publishers on `rmw_zenoh_cpp`, and keeps a `SampleReceiver` for each topic with a local subscription.
+//!
+//! Such publishers send plain Zenoh samples instead of feeds. The receiver passes each sample to its publisher's
+//! `Target`, which has the proxy. A watermark records how far a publisher's messages were published or counted as lost.
 
 use super::sample_receiver::{stream_of, SampleReceiver, Target};
 use super::watermarks::StreamId;
@@ -96,6 +99,7 @@ impl SampleReceivers {
         self.topics.iter().flat_map(|(key, topic)| topic.publishers.keys().map(move |gid| stream_of(key, gid)))
     }
 
+    /// Makes the next call of `retry` try at once: the default `Time` is in the past.
     pub(crate) fn retry_soon(&mut self) {
         self.retry_at.get_or_insert_default();
     }
