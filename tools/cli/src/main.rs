@@ -100,6 +100,7 @@ fn explain_later(cli: &Cli, matches: &clap::ArgMatches) -> Option<waiting::Delay
 
 fn main() -> std::process::ExitCode {
     CompleteEnv::with_factory(|| help::with_names(Cli::command())).var(help::COMPLETE).complete();
+    // A program that has started `shoal` (`frames::has_client`) gets each error in a frame on the standard output.
     let parsed = help::with_examples(Cli::command()).try_get_matches();
     let (cli, matches) = parsed.and_then(|it| Ok((Cli::from_arg_matches(&it)?, it))).unwrap_or_else(|error| {
         if frames::has_client() {

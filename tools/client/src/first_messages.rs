@@ -1,4 +1,6 @@
 //! Finds the publishers of a domain, also those that end before a tool can subscribe to them.
+//! The tool becomes a follower by claiming dummy subscription slots, which the graph does not show. A new publisher
+//! that finds a request for its topic sets its unread mark in the slot `newcomers`, and keeps its first messages.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;

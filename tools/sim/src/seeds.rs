@@ -43,6 +43,7 @@ struct Search<'a> {
     failures: Vec<Failure>,
     /// The seeds that have failed, but not in the same way when they ran alone.
     unrepeated: u64,
+    /// The seeds whose runs did something that the supervisor cannot control, whether they have failed or not.
     unrepeatable: u64,
     /// Each warning is printed only for its first seed.
     warnings: HashSet<String>,
@@ -76,6 +77,7 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
         }
         result?;
     }
+    // If only the undisturbed run has failed, report it as one more seed.
     if undisturbed.outcome.status != 0 && search.failed() == 0 && interrupts::count() == 0 {
         count += 1;
         search.add_failure(undisturbed)?;
@@ -123,6 +125,7 @@ impl Search<'_> {
         let mut failing = Vec::new();
         loop {
             if running.is_empty() {
+                // A failing seed has to be repeated alone, so no seed starts while `failing` has an entry.
                 failing.sort_by_key(|trial: &Trial| trial.plan.seed);
                 failing.drain(..).try_for_each(|trial| self.add_failure(trial))?;
             }

@@ -1,8 +1,11 @@
 //! How a seed disturbs a run.
 //!
-//! The scheduler itself is the same for all seeds. A seed only holds threads, at their operations and at preemption
-//! points. A hold is a switch or a stall. A switch lets the other threads run first, and takes no time. A stall, which
-//! includes a late start, takes virtual time.
+//! The scheduler itself is the same for all seeds. A seed only *holds* threads back: at operations, such as a publish,
+//! and at preemption points, such as a lock. A hold is a switch or a stall. A switch lets the other threads run first,
+//! and takes no time. A stall, which includes a late start, takes virtual time.
+//!
+//! Each pass through a preemption point is a *hit*, and gets a random number, its *ticket*. The hit is *drawn* for a
+//! hold if the ticket is below a threshold, the *chance*. The chance `CERTAIN` draws every hit.
 //!
 //! Different races need different holds, so each seed draws its own mix of these:
 //!
@@ -43,6 +46,7 @@ pub struct Limits {
 
 pub struct Strategy {
     random: Rng,
+    /// The random number from which the priorities and the tickets are derived.
     key: u64,
     limits: Limits,
     /// The longest single stall. Up to ten of them may add up, within the user's limit.
@@ -162,6 +166,7 @@ impl Strategy {
     }
 
     pub fn hold_at_operation(&mut self, thread: ThreadId, candidates: &Candidates, now: u64) -> Option<Hold> {
+        // A first ticket decides about a random stall, and a second one about the other holds.
         let ticket = self.random.u32(..CERTAIN);
         if ticket / OPERATION_WEIGHT < self.stall_chance() {
             return self.any_stall(thread, now);

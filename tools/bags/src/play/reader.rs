@@ -2,6 +2,8 @@
 //!
 //! A *round* is one pass through the bags. Each loop and each seek begins another round. A round that starts in the
 //! middle first queues the latched messages that a node would have received at that time.
+//! An *episode* is a part of a recording in which the log times do not jump back. A reset of the recorder's clock, as
+//! when a simulation restarts, begins another episode.
 
 use super::checks;
 use super::control::{Control, Item};
@@ -158,6 +160,7 @@ impl Prefetcher {
             let start = if self.options.start_offset.is_some() { self.start } else { None };
             self.round(seek.or(start).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
+                // If the bags do not list their topics in advance, all topics are known only now.
                 self.queue_option_warnings(!self.merge.is_described)?;
                 if let more @ 1.. = self.problems.len().saturating_sub(MAX_DAMAGE_REPORTS) {
                     self.push(Item::Damage(format!("{more} more places are damaged")))?;
@@ -181,6 +184,7 @@ impl Prefetcher {
         Ok(())
     }
 
+    /// Queues one round from the log time `start`. `latched` collects the latched messages from before that time.
     fn round(&mut self, start: u64) -> Queued {
         let skips = self.merge.times.is_some_and(|(first, _)| start > first);
         if let Some(warning) = self.skip_warning.take_if(|_| skips) {

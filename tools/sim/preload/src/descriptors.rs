@@ -18,6 +18,7 @@ fn read_terminal(descriptor: c_int, kind: Kind, length: usize, mut attempt: impl
     }
     let mut done = 0;
     loop {
+        // `VTIME`, in tenths of a second, limits the wait after a byte, or the whole wait if `VMIN` is 0.
         if time > 0 && (minimum == 0 || done > 0) {
             transfer.timeout = Some(Timespec::new(u64::from(time) * SECOND / 10));
         }

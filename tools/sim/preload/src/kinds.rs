@@ -87,6 +87,8 @@ pub fn kind_of(descriptor: c_int) -> Kind {
     const BLOCK_DEVICE: u16 = 0o06;
     const REGULAR: u16 = 0o10;
     const SOCKET: u16 = 0o14;
+    // Linux's device numbers: 1 has `null` and `zero`, with 8 and 9 for `random` and `urandom`. 5 has `tty`, with 2 for
+    // `ptmx`. 136 to 143 are `/dev/pts`.
     match (status.mode >> 12, status.device) {
         (REGULAR | DIRECTORY | BLOCK_DEVICE, _) => Kind::File,
         (CHARACTER_DEVICE, [1, 8 | 9]) => Kind::Random,

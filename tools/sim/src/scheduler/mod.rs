@@ -5,6 +5,9 @@
 //! [`Scheduler::next`] when that thread has yielded. If no thread is ready, the answer is the time to which the clock
 //! may jump. Nothing here is random: threads run in the order in which they became ready, unless a `Rank` puts them
 //! last. A *switch* is a preemption that a seed or an option injects.
+//!
+//! Virtual time has to pass for a thread that never sleeps, too. A thread's `Load` counts its clock readings and calls
+//! since its last sleep. Above a limit the thread is in a *busy loop*, and has to pause at intervals.
 
 mod load;
 #[cfg(test)]
@@ -108,7 +111,7 @@ enum State {
 struct Thread {
     id: ThreadId,
     state: State,
-    /// Orders the threads by when they have entered their states.
+    /// The value of `last_sequence` when the thread entered its state. It orders the threads by that moment.
     sequence: u64,
     is_stopped: bool,
     /// The thread only serves logging or tracing, so its timeouts end no deadlock.
@@ -137,7 +140,9 @@ pub struct Scheduler {
     threads: Vec<Thread>,
     created: u32,
     last_sequence: u64,
+    /// When `next` last let all threads retry that wait for I/O or a child: see `RETRY_PERIOD`.
     last_retry: u64,
+    /// Since then, a thread has run for another reason than a retry, and so may have caused an unreported event.
     has_run_since_retry: bool,
     latest: Option<ThreadId>,
     /// Whether the running thread has had the previous turn, too.
@@ -268,6 +273,8 @@ impl Scheduler {
         self.make_ready(id, at, Wake::Turn);
     }
 
+    /// Makes the thread wait for `cause`, at most until `until`. A real sleep resets the thread's load. A timeout that
+    /// has expired already is a poll, which takes virtual time only in a busy loop.
     pub fn wait(&mut self, id: ThreadId, cause: Awaited, until: u64, now: u64) {
         let Thread { load, earlier_load, .. } = self.thread(id);
         let until = if until > now {

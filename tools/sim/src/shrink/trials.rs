@@ -1,4 +1,5 @@
-//! Makes the runs of `--shrink`, and checks whether each has failed with the same symptom as the seed.
+//! Makes the runs of `--shrink`, which reduces the *holds* of a failing seed (its injected thread switches and delays)
+//! to those that cause the failure. Checks whether each run has failed with the same symptom as the seed.
 
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -97,6 +98,7 @@ impl<'a> Trials<'a> {
     fn record_if_best(&mut self, trial: &Trial) -> Result<(), Error> {
         let holds = trial.holds()?;
         let count = holds.len() + trial.plan.delays.len();
+        // The command line of a run with a seed needs no list of holds, because the seed repeats them.
         let replayed = if trial.plan.seed == 0 { &holds[..] } else { &[] };
         let is_better = self.best.as_ref().is_none_or(|(best, _)| count <= *best);
         if trial.outcome.status != 0 && is_better && replayed.len() <= MAX_PRINTED_HOLDS {

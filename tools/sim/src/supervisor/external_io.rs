@@ -50,6 +50,8 @@ impl<'a> ExternalIo<'a> {
         if is_bind != 0 && !matches!(self.network, Network::Own { .. }) {
             self.fixed_ports.extend(address.map(|address| address.port()));
         }
+        // In its own network namespace, a run that needs the outside fails with `NeedsHost`, and is restarted on the
+        // host's network. There it takes the lock before it uses an address that a parallel run could use too.
         match self.network {
             Network::Own { may_leave: true } => {
                 let outside = match address {
@@ -92,6 +94,7 @@ impl<'a> ExternalIo<'a> {
     /// Checks the peer of a socket. The arguments are those of [`request::SOCKET`](crate::protocol::request::SOCKET).
     pub fn check_socket(&mut self, world: &mut World, id: ThreadId, [own, peer, peer_pid, is_outgoing]: [u64; 4]) {
         let [own, peer] = [own, peer].map(|address| world.members.memory(id).read(address).unwrap_or([0; 128]));
+        // Record the socket's own address. A socket without a peer (`AF_UNSPEC`) on a fixed port may be a server.
         if let Some(own) = internet_address(&own) {
             self.ports.insert(own.port());
             let is_new = self.fixed_ports.contains(&own.port()) && !self.awaited.contains(&own);
@@ -102,6 +105,7 @@ impl<'a> ExternalIo<'a> {
         if family(&own) == libc::AF_UNIX && family(&peer) == libc::AF_UNSPEC {
             self.unix_names.extend(unix_name(&own));
         }
+        // Describe the peer if it is outside the run, and otherwise return.
         let outside = match (family(&peer), internet_address(&peer)) {
             (_, Some(_)) if matches!(self.network, Network::Own { .. }) => return,
             (_, Some(group)) if group.ip().is_multicast() => return self.await_peers(world, group),

@@ -1,5 +1,6 @@
-//! The state that all parts of the supervisor share, and the intake of calls: each call from the seccomp listener is
-//! assigned to a known thread, or adds a new thread or process to the run.
+//! The state that all parts of the supervisor share, and the intake of calls. A *call* is a system call that the
+//! seccomp listener has intercepted, and its thread sleeps until the supervisor answers. Each call is assigned to a
+//! known thread, or adds a new thread or process to the run. Only one thread runs at a time: it has the *turn*.
 
 use super::members::{Control, Inherited, Members, Process, ThreadState};
 use super::nodes::ProcessInfo;
@@ -52,6 +53,7 @@ pub enum NewChild {
 
 pub struct World {
     pub listener: Listener,
+    /// The memory that the supervisor shares with the preloaded library in each process. It has the virtual clock.
     pub page: &'static Page,
     pub scheduler: Scheduler,
     pub members: Members,
@@ -193,12 +195,15 @@ impl World {
 
     fn on_call(&mut self, id: ThreadId, notification: Notification) {
         let process = self.members.process_of(id);
+        // A program without the preloaded library is not supervised. The library sends `HELLO` when it has loaded.
         if process.control == Control::None && notification.call.request() != Some(request::HELLO) {
             self.listener.answer(notification.id, Answer::Proceed);
             return;
         }
         self.changes += 1;
         let thread = self.members.thread(id);
+        // A thread that seems to sleep in a call can call again only if a signal or a debugger has interrupted it. The
+        // same call is then a restart, and another call means that a signal handler has ended the first one.
         let is_repeated = thread.notification.call == notification.call;
         match thread.state {
             ThreadState::Unanswered(answer) if is_repeated => {
@@ -231,6 +236,7 @@ impl World {
             self.listener.answer(notification.id, Answer::Proceed);
             return;
         }
+        // The thread belongs to a known process, or to a new one. A fork of a supervised process has the library.
         let id = if own_control.is_some() {
             self.scheduler.add()
         } else {

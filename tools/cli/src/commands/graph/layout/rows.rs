@@ -1,4 +1,6 @@
-//! Computes the y coordinate of each cell: close to the cell's neighbours, so that links are straight.
+//! Computes the y coordinate of each cell: close to the cell's neighbours, so that links are straight. A *cell* is a
+//! shape, or a place where arrows pass a column. A *link* joins two cells of neighbouring columns. A cell's `rank` is
+//! its position in its column, counted from the top.
 
 use super::columns::GAP;
 use super::grid::{Cell, Grid};
@@ -26,6 +28,7 @@ const MAX_HEIGHT: f64 = 860.0;
 impl Grid {
     pub fn assign_rows(&mut self, sketch: &Sketch) {
         self.assign_attachment_points(sketch);
+        // The cells may use the height of the fullest column, and what `MAX_HEIGHT` leaves above and below that.
         let fullest = (0..self.columns.len()).map(|column| self.distances(column).iter().sum()).fold(0.0, f64::max);
         let spare = (MAX_HEIGHT - fullest).max(0.0) / 2.0;
         let room = -spare..fullest + spare;
