@@ -108,6 +108,8 @@ impl Subscription {
         Self::join(node, topic, ty, qos, options, start, None)
     }
 
+    /// `tap` is `Some` for a subscription with which a tool, such as the recorder, reads all publishers of a topic. It
+    /// ignores the bounds in the configuration file, and leaves it to the tool to report losses.
     pub(crate) fn join(
         node: &Arc<Node>,
         topic: &str,
@@ -122,7 +124,9 @@ impl Subscription {
         let tap = tap.unwrap_or_default();
         let ignore_local = options.ignore_local_publications;
         let mut flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
+        // A lenient subscription matches best-effort publishers although it is reliable. A proxy is never lenient.
         qos.is_lenient &= !node.is_proxy();
+        // No other node counts a passive subscription, so it does not enter the graph below.
         if node.is_passive_for(topic) {
             flags |= FLAG_PASSIVE;
             qos.reliability = Reliability::BestEffort;
@@ -146,6 +150,7 @@ impl Subscription {
             context.registry().slots().publish(registered.slot);
         }
         if limits.is_some_and(|limits| limits.sheds) {
+            // The user learns from a stream event that the subscription was shed.
             data_reader.record_streams();
         }
         let subscription = Arc::new(Self {

@@ -118,6 +118,7 @@ pub(super) fn wait_for(
             context.registry().timeline().record(Step::Wait, items.wait_set(), now.nanos());
             SlowWait::begin_at(now)
         });
+        // Spin for a moment if that is likely to be cheaper than sleeping. Either way, the loop checks again.
         if !slow_wait.poll(sleeper.deadline, || !sleeper.may_sleep(items)) {
             sleeper.sleep(items);
         }
@@ -139,8 +140,10 @@ fn end_at_once(context: &Context, items: &mut impl Items, timeout: Option<Durati
     } else {
         timeline.record(Step::Find, items.wait_set(), 0);
     }
+    // Register as a waiter anyway, so that a later lock-step run sees that an executor serves these endpoints.
     lock_step::announce(items.active(), items.doorbell());
     adaptive_spin::end_wait(None, true);
+    // A thread whose waits keep returning the same unread messages has to yield to the thread that takes them.
     if busy_loop::is_examined() {
         yield_if_stuck(context, items);
     }
@@ -178,6 +181,7 @@ impl TimeLimit {
 /// turn.
 #[inline(always)]
 fn check(mode: InterruptMode, context: &Context, items: &mut impl Items, limit: &mut TimeLimit) -> Option<Outcome> {
+    // Check the domain's files if another process has found that some were removed.
     context.registry().file_check().check_alert();
     if let Some(outcome) = context.gate().and_then(|gate| wait_for_turn(gate, mode, context, items, limit)) {
         return Some(outcome);

@@ -6,6 +6,8 @@
 //! [`LARGE`] bytes are *small*: other processes cannot evict them. Up to [`MAX_IDLE_BYTES`] bytes are not worth trimming.
 //!
 //! The data writer queries the free space (`statfs`) only when it needs more memory than before, or memory is short.
+//! Each query *grants* it a number of bytes that it may use without another query. Memory is *tight* if less than twice
+//! the file system's reserve is free. *Expendable* samples are kept only while memory is left over.
 
 use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
@@ -70,6 +72,7 @@ pub(crate) struct RingMemory<'a> {
     /// The size of the sample in bytes.
     pub(crate) size: usize,
     pub(crate) writer: &'a mut Writer,
+    /// The data writer's blocks. `in_use()` counts those that are not freed, and `bytes()` includes the spares.
     pub(crate) cache: &'a mut Cache,
     pub(crate) readers: &'a mut Readers,
     pub(crate) budget: &'a mut Budget,
@@ -120,6 +123,7 @@ impl RingMemory<'_> {
     /// For a data writer that waits for its readers: how many samples fit into its share, including the next one, which
     /// needs `more` bytes. The result is at least one. `None`: all kept samples fit.
     pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
+        // `growth` is how many bytes the ring has to allocate to get a slot for the next sample.
         let growth = self.writer.growth();
         if self.budget.quota.covers(self.cache.in_use() + more + growth) {
             return None;
@@ -128,6 +132,7 @@ impl RingMemory<'_> {
         let share = self.budget.in_flight();
         let needed = self.cache.in_use() + more;
         let mut excess = needed.saturating_sub(share).min(self.writer.kept_bytes());
+        // Count the oldest samples that have to be released to free `excess` bytes.
         let mut surplus = 0;
         for chunk in self.writer.chunks() {
             // If only the ring's growth does not fit, releasing one sample is enough: it frees a slot.
@@ -189,6 +194,7 @@ impl RingMemory<'_> {
         let has_room = !is_surplus && in_use + size <= share.saturating_mul(2);
         let for_the_next = if has_room { size + size / 8 } else { 0 };
         let mut spare = share.saturating_sub(in_use).max(for_the_next);
+        // The largest depth has shrunk since the last call, so fewer spares are needed.
         if deepest < std::mem::replace(&mut self.budget.deepest, deepest) {
             spare = spare.min(MAX_IDLE_BYTES + 2 * for_the_next);
         }
@@ -296,6 +302,7 @@ impl RingMemory<'_> {
     #[cold]
     fn drop_expendable(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
         let kept = self.writer.kept();
+        // The newest `queued` samples are for ordinary readers, and stay.
         let Some(queued) = self.readers.non_expendable_depth().filter(|queued| *queued < kept) else { return false };
         let Some(space) = self.context.registry().dir().space() else { return false };
         if self.is_awaited() {

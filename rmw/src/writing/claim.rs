@@ -75,6 +75,7 @@ impl Claim {
     fn samples_after(&self, head: u64, mean_size: u64, share: u64) -> u32 {
         let max_bytes = (share / 32).clamp(self.max_bytes.min, self.max_bytes.max);
         let affordable = (max_bytes / mean_size.max(1)).max(self.min_samples.into());
+        // The claim runs from `first` to the next sample, which is `head + 1`.
         (head + 2).saturating_sub(self.first).min(affordable).min(self.max_samples.into()) as u32
     }
 }

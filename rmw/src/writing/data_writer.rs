@@ -259,6 +259,7 @@ impl DataWriter {
         // Waiting frees no memory if the samples stay as history anyway.
         let frees_memory = state.facts.history == 0 || state.is_history_limited;
         let can_wait = frees_memory && (state.mode.queue().is_some() || state.readers.lossless().next().is_some());
+        // The share may hold fewer samples than `window`. `affordable` is then that smaller number.
         let affordable = if can_wait { self.memory(state, size).affordable_window(more) } else { None };
         let affordable = affordable.map(u64::from).filter(|affordable| *affordable < window);
         let waited =
@@ -313,6 +314,7 @@ impl DataWriter {
         }
         let is_loan = matches!(content, Content::OnLoan(..));
         let window = state.decisions.window.window(registry, info.bit(), &state.readers, &state.writer, is_loan);
+        // Retire the samples that no reader needs, and get a free slot.
         window.open(self.memory(state, size), hot.ring()).map_err(|source| no_memory(size, source))?;
 
         let mut transfer = None;
@@ -325,6 +327,7 @@ impl DataWriter {
         } else {
             memory.commit(sample, scratch, hot)?
         };
+        // Tell the subscriptions that have read ahead which sample their copy belongs to.
         if let Some(transfer) = transfer {
             transfer.confirm(state.writer.head());
         }
@@ -335,6 +338,7 @@ impl DataWriter {
         if let (true, Some(keys)) = (has_hooks, &mut state.keys) {
             keys.offer_newest(&state.cache, info.slot);
         }
+        // Let other processes evict the new sample, and free what exceeds the window or the share.
         window.close(self.memory(state, size), hot.ring());
         Ok(sequence)
     }
@@ -387,6 +391,7 @@ impl DataWriter {
         let mut facts = state.facts;
         let WriterState { decisions, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
         let (context, info) = (&self.context, &self.info);
+        // `backlog` samples stay for readers that are about to join, and for those on other computers.
         let backlog = readers.backlog(context, info, writer, size, budget.share());
         if let Some(window) = rules.queue_window {
             facts.kind = SampleKind::Items(writer.head() - *acknowledged);

@@ -3,6 +3,9 @@
 //! A data writer need not map a reader's memory to send to it: the registry has the [marks](shoal_shm::unread), the
 //! sleep flags and the hazards. Only acknowledgements are in the reader's own memory ([`shoal_shm::credit`]). A reader
 //! is *drained* if it has no mark for the data writer's class, and so has read everything.
+//!
+//! `reader` builds the entry of each matched reader. Before a send, `decide_wanted` and `wanted` compute how many
+//! samples have to stay. After the commit, `notify` marks and wakes the readers.
 
 use shoal_registry::{
     gid, retention, Durability, Found, HotCell, HotQos, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability,
@@ -48,6 +51,7 @@ pub(crate) struct MatchedReader {
     cell: KnownCell,
     /// How many samples the ring keeps while the reader has unread ones, including the next sample.
     wanted: u32,
+    /// The index of the reader's context in the context table. `context_id` is that context's random ID.
     context: u16,
     pub(crate) context_id: u64,
     /// The reader has finished joining, so it gets every sample that is sent from now on.
@@ -69,7 +73,8 @@ pub(crate) struct MatchedReader {
     /// For a reliable subscription on another computer: its registration flags, which stay the same when the
     /// process that represents it here restarts.
     remote: Option<u64>,
-    /// The reader joined after this sample, so it needs no earlier sample even if it has not acknowledged any.
+    /// The reader joined after this sample, so it needs no earlier sample even if it has not acknowledged any. Unlike
+    /// `found_after`, this is 0 for a reader that gets history.
     start: u64,
     /// The reader is a late joiner that may not have read the history in the data writer's key table yet.
     needs_key_history: bool,
@@ -98,6 +103,8 @@ impl MatchedReader {
         self.acknowledged(context, released_key(info.slot, context.registry().slot_words().cell(self.cell)))
     }
 
+    /// The sample number under `key` in the reader's table of acknowledgements, but at least `start`. The key names the
+    /// data writer, and which kind of progress is meant. `None`: the reader is gone.
     fn acknowledged(&mut self, context: &Context, key: u64) -> Option<u64> {
         let registry = context.registry();
         let reported =

@@ -1,5 +1,9 @@
 //! Finding the data writers of the topic in the registry, and deciding where the reader starts to read each.
 //! [`shoal_shm::unread`] explains marks and classes.
+//!
+//! A `Source` is the reader's state for one data writer. A *tap* is the set of subscriptions with which a tool, such as
+//! the recorder, reads all publishers of a topic. A tap reads a publisher that was created after the time `tap.since`
+//! from its first sample, even if that publisher has ended.
 
 use std::time::{Duration, Instant};
 
@@ -37,6 +41,7 @@ impl Scan<'_> {
         let registry = &self.sources.registry;
         debug_assert!(generation.is_none(), "an earlier scan has taken existing data writers for new ones");
         if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| setup.tap.since.is_none()) {
+            // The samples of data writers that have closed before now are no loss for this reader.
             dropped.ignore_closed_by(registry.graph().graph_generation());
         }
         let history = self.sources.window.max_unread();
@@ -115,9 +120,10 @@ impl Scan<'_> {
 /// The source for a data writer that a scan has found. `history` is `Some` while the reader joins, and limits how many
 /// earlier samples the reader gets.
 fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> Source {
-    // `is_new`: the reader belongs to a tap, and the data writer was created after the tap began.
     let (registry, offered, context_id) = (setup.context.registry(), found.hot.qos(), found.hot.ctx_id());
+    // `is_new`: the reader belongs to a tap, and the data writer was created after the tap began.
     let is_new = setup.tap.since.is_some_and(|since| registry.graph().creation_time(found.slot.index) >= since);
+    // The reader skips the samples up to `start`, and those up to `join_bound` are history.
     let (start, join_bound) = history.map_or((0, 0), |history| {
         // Claiming the reader's slot has incremented the topic's generation. Before a data writer announces a sample
         // after `head`, it therefore scans again and finds this reader.
@@ -133,6 +139,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     // A tap with a short queue reads a new publisher as if it had subscribed first, so its depth counts for each key.
     let is_read_by_key = is_new && is_latched && found.hot.qos().is_keyed() && setup.depth < KEEP_ALL_DEPTH;
     let join_bound = if is_read_by_key { 0 } else { join_bound };
+
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, join_bound);
     source.has_key_history = has_key_history;
     source.expects_history = is_new;
@@ -150,6 +157,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     if is_latched {
         source.latched = Some(kept(offered.history(), offered.depth()));
     }
+
     // History ends with its publisher, and the registry may still list a publisher that was killed a moment ago. So
     // check that the publisher is alive. The journal of a dead publisher becomes a source of its own.
     let has_history = start < join_bound || found.hot.qos().is_journaled();
@@ -164,6 +172,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     if is_ignored {
         source.status = SourceStatus::Ignored;
     }
+
     let qos = offered.has_lifespan().then(|| registry.graph().qos_of(found.slot)).flatten();
     // As on Fast DDS, a subscription may shorten the lifespan.
     let applies = setup.applies_lifespan && setup.is_subscription() && setup.qos.lifespan != Qos::INFINITE;

@@ -9,6 +9,9 @@
 //! One call filters no more samples than were unread when it began, so that a flood of rejected samples cannot block
 //! it. The call might then find nothing although samples are left. This loses no wake-up: those samples came after the
 //! waiting thread had set its sleep flag, so their publisher has rung the thread's doorbell.
+//!
+//! `queue` is the reader's state apart from the filter, with a *source* for each publisher. `passed` is the filter's
+//! own queue. A sample's `Fate` says what became of it, and so whether it counts as lost.
 
 mod passed;
 
@@ -173,6 +176,7 @@ impl Filtered {
         if queue.sources.end_gap(index) {
             self.gap_end = self.gap_end.max(meta.sent_at);
         }
+        // The sample is new unless it was counted as arrived before, for the user's callback.
         let is_new = queue.sources.count_to(index, sequence) > 0;
         if passes {
             queue.sources.setup.arrived.add(is_new.into());
@@ -249,6 +253,7 @@ impl Filtered {
     /// Removes the oldest sample that has passed, which its source at `index` no longer has.
     fn remove_unreadable(&mut self, queue: &mut SampleQueue, index: usize, sequence: u64) {
         if queue.sources.head(&queue.sources[index]).is_none() {
+            // The publisher is gone with this sample, so its stream counts as broken.
             queue.sources.counts.has_cut_stream.set(true);
         }
         let is_replaced = bounds::has_left_window(&queue.sources, &queue.sources[index], sequence);
