@@ -1,4 +1,6 @@
-//! Creates and removes the mirrors on DDS, until they match the graph of the domain.
+//! Creates and removes the mirrors on DDS, until they match the graph of the domain. An [`Export`] is a local node or
+//! endpoint that needs a mirror. The mirror of an endpoint is handed to [`Routes`], which moves its messages and calls.
+//! The nodes are spread over several DDS participants, and an `index` selects one of those.
 //!
 //! On DDS, the endpoints of one topic and participant must all have the same type. An endpoint of another type stays
 //! off DDS until the others have left, which `shoal why` reports. If that endpoint is a latched publisher, its history
@@ -106,6 +108,7 @@ impl Mirrors {
             Export::Endpoint { .. } => 3,
         });
         for (gid, export) in &wanted {
+            // A client has to use the request format of its DDS server's vendor. `None`: no client, or no known server.
             let service = export.is_of(Kind::Client).then(|| routes.outgoing_calls.service(export.name())).flatten();
             let is_for_cyclone = service.map(|service| service.participant().is_cyclone());
             let is_needed = match self.mirrored.get(gid) {
@@ -124,6 +127,7 @@ impl Mirrors {
         }
         let mut latched = wanted.iter().filter(|(_, export)| is_latched_publisher(export));
         self.has_latched_writers = latched.all(|(gid, _)| self.mirrored.contains_key(gid));
+        // Removal gets a second time slice. If the first one is used up, the returned time is due at once.
         let gone: Vec<_> = self.mirrored.keys().filter(|gid| !living.contains(*gid)).copied().collect();
         for gid in gone.iter().take_while(|_| now() < end + TIME_SLICE) {
             self.remove(gid, routes);
@@ -144,6 +148,7 @@ impl Mirrors {
         self.participants.replace(index)?;
         self.nodes.forget_departed(index);
         routes.outward.forget_journals();
+        // Time zero selects all nodes of the participant.
         Ok(self.withdraw(&self.nodes.added_since(index, Time::default()), routes))
     }
 

@@ -1,6 +1,10 @@
 //! Publishes the entries of a feed through a proxy, counts each lost message once, and builds the receipts.
 //!
-//! The proxy has its own sequence numbers, so a subscription's progress is translated back to the remote publisher's.
+//! An entry is one message or event of the remote publisher. The [`Sink`] is the proxy. A receipt tells the sending
+//! bridge how far the local subscriptions have got.
+//!
+//! There are three numberings: `position.number` counts the entries, `position.sequence` is the remote publisher's
+//! number of a message, and the proxy has its own (`own`). Receipts translate the proxy's numbers to the publisher's.
 
 use crate::frame::{Entry, Id, Item, Position, Receipt, UpstreamLosses};
 use crate::interface::{LocalSubscription, Sink, Watermark};
@@ -53,7 +57,8 @@ pub(crate) struct Delivery {
     earlier: Watermark,
     /// The last dropped message that was counted. This keeps a retried entry from counting its losses again.
     last_dropped: u64,
-    /// The running counts of [losses that no entry reports](crate::upstream), as far as they have been passed on.
+    /// The sender's running counts of [losses that no entry reports](crate::upstream), as far as they were counted
+    /// here: of live messages, of history that was lost while the feed ran, and of history missing at its start.
     lost_upstream: u64,
     lost_history: u64,
     missing_at_start: u64,
@@ -78,6 +83,7 @@ impl Delivery {
     pub(crate) fn deliver<S: Sink>(&mut self, sink: &mut S, arrival: Arrival<'_, S::Payload>) -> Option<Traffic> {
         let Arrival { entry, payload, at, age, dropped, must_arrive, is_lossless, expires } = arrival;
         let sequence = entry.position.sequence;
+        // The publisher's last message before this entry. The `dropped` messages end there.
         let before = sequence.saturating_sub(matches!(entry.item, Item::Message { .. }).into());
         if dropped > 0 {
             // These losses are counted first, so that the proxy knows which ones are part of the history.
@@ -108,6 +114,7 @@ impl Delivery {
             }
             _ => {}
         }
+        // Count the entry's own message as lost if it was not published, and add the earlier drops to the result.
         let is_history = matches!(entry.item, Item::Message { is_history: true, .. });
         traffic.dropped = self.count_lost(sink, traffic.dropped, sequence, is_history);
         traffic += Traffic::dropped(std::mem::take(&mut self.unreported));
@@ -123,7 +130,8 @@ impl Delivery {
         Some(traffic)
     }
 
-    /// Counts those of the [losses that no entry reports](crate::upstream) that are new.
+    /// Counts the new [losses that no entry reports](crate::upstream), such as those of a bridge before the sender.
+    /// Subscriptions that existed at the time `counted_at` have counted the lost history already.
     pub(crate) fn count_lost_upstream(
         &mut self,
         now: Time,
@@ -136,6 +144,7 @@ impl Delivery {
         let missing = advance_count(&mut self.missing_at_start, &lost.history.missing_at_start);
         sink.count_lost_history(missing, counted_at.max(end_of_earlier_feed));
         let of_history = advance_count(&mut self.lost_history, &lost.history.lost);
+        // Future late joiners miss the `lasting` losses too. The others are counted again for each late joiner.
         let lasting = of_history.min(lost.history.missing_now);
         sink.count_lost_for_joiner(of_history - lasting, counted_at);
         // A proxy has only one `counted_at` for all its lost history. So count an ordinary loss where that has the same
@@ -150,7 +159,8 @@ impl Delivery {
         Traffic::dropped(live.saturating_add(of_history))
     }
 
-    /// The sender repeats its counts if the earlier proxy's bridge has ended before confirming them.
+    /// Continues where earlier proxies of the stream have stopped. That includes their loss counts, which the sender
+    /// repeats if the earlier proxy's bridge has ended before confirming them.
     pub(crate) fn resume(&mut self, earlier: Watermark) {
         self.earlier = earlier;
         self.lost_upstream = self.lost_upstream.max(earlier.lost_live.into());
@@ -206,6 +216,7 @@ impl Delivery {
         }
     }
 
+    /// Records that the proxy has published the remote publisher's message `original` under the number `own`.
     fn record_offset(&mut self, own: u64, original: u64) {
         let offset = original.wrapping_sub(own);
         if own == 1 {

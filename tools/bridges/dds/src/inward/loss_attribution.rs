@@ -1,11 +1,12 @@
 //! Decides which subscriptions count a message as lost if the proxy of a DDS writer cannot publish it.
 //!
-//! A latched writer resends its history to each new proxy and for each late joiner. A subscription skips a message that
-//! it has already taken, but would count the same loss twice. So a resent message counts only for the subscriptions
-//! that joined after it was first sent ([`Affected::JoinedAfter`]). A proxy can store only one such time, so a message
-//! that is sent for the first time counts for all subscriptions wherever that is correct.
+//! Each local subscription has its own DDS reader, to which a latched writer resends its history. Suppose that a map
+//! exceeds a quota, and subscription A has counted it as lost. When B joins, the map arrives and is lost again, but A
+//! must not count it twice. So a resent message counts only for the latched subscriptions that joined after it was
+//! first sent ([`Affected::JoinedAfter`]). The same holds for a history that a new proxy gets again. A proxy can store
+//! only one such time, so a message that is sent for the first time counts for all subscriptions where that is correct.
 //!
-//! So the counts can be wrong if a history exceeds a quota and several subscriptions join together. With three such
+//! The counts can still be wrong if a history exceeds a quota and several subscriptions join together. With three such
 //! subscriptions, each may count a lost message three times. A subscription whose node has not spun before the next
 //! subscription joins may not count the message at all.
 
@@ -20,10 +21,11 @@ pub(super) struct LossAttribution {
     /// The last message that earlier proxies of this writer handled, and a time. The subscriptions that existed at that
     /// time have received all messages up to that one, or counted them as lost.
     earlier: Option<(u64, Time)>,
-    /// When the newest latched subscription got its reader, and when the one before it did.
+    /// When the newest latched subscription got its DDS reader, and when the one before it did (at first, time zero).
     pub(super) newest_join: Time,
     pub(super) previous_join: Time,
-    /// The lost messages that were counted for all subscriptions before the volatile DDS reader reached them. Sorted.
+    /// The lost messages that came as history and were counted for all subscriptions. Sorted. They must not be counted
+    /// again when the DDS reader of a volatile subscription receives or misses them later.
     ahead: Vec<u64>,
 }
 
@@ -46,7 +48,8 @@ impl LossAttribution {
         self.ahead.clear();
     }
 
-    /// Who misses this message. `may_be_skipped`: there may be volatile subscriptions, which get no history.
+    /// Who misses this message if it is lost. It is *live* if volatile subscriptions get it too, and *new* if it was
+    /// not published before. `may_be_skipped`: there may be volatile subscriptions, which get no history.
     pub(super) fn affected(&self, sequence: u64, accepted: AcceptedCopy, may_be_skipped: bool) -> Affected {
         match self.earlier {
             _ if accepted.is_live => Affected::All,
@@ -63,6 +66,7 @@ impl LossAttribution {
     /// subscriptions have joined too late for that.
     pub(super) fn repeated_before(&self, sequence: u64, count: u64) -> (u64, Affected) {
         let (last, time) = self.earlier.unwrap_or_default();
+        // `sequence - last - 1` messages are between `last` and `sequence`, so no earlier proxy has had those.
         (count.saturating_sub(sequence.saturating_sub(last).saturating_sub(1)), Affected::JoinedAfter(time))
     }
 

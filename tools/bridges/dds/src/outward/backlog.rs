@@ -43,7 +43,7 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Call this whenever the publisher has sent something.
+    /// Adds the writer's last match to `matches`. Call this whenever the publisher has sent something.
     pub(super) fn record_matches(&mut self, writer: &dyn Writer) {
         let Some(matched) = writer.last_match().filter(|it| self.matches.back() != Some(it)) else { return };
         if self.matches.len() == MAX_MATCHES {
@@ -53,7 +53,7 @@ impl Backlog {
     }
 
     /// Call this before a message is written. If a reader has matched while the message waited, restricts the message
-    /// to the readers that plain DDS would serve.
+    /// to the readers that plain DDS would serve. `join_points` has the publisher's last message before each relay.
     pub(super) fn restrict(
         &mut self,
         now: Time,
@@ -84,7 +84,8 @@ impl Backlog {
         writer.restrict_next(recipients);
     }
 
-    /// Call this when a reader's relay has been created, which is a while after the reader has matched the writer.
+    /// Lets a new reader get the restricted messages only if it is latched. Call this when the reader's relay has been
+    /// created, which is a while after the reader has matched the writer.
     pub(super) fn add_reader(&mut self, writer: &dyn Writer, reader: Guid, relay: &Relay) {
         if let Some((_, recipients)) = &mut self.last {
             recipients.add(reader, is_latched(relay));

@@ -1,7 +1,9 @@
 //! One topic on its way to DDS: its relays, and a [`Publication`] for each local publisher that matches them.
 //!
 //! The main loop sends [`Change`]s through a [`TopicHandle`]. The topic's thread alternates between [`Topic::update`]
-//! and [`Topic::send`]. After a publisher has left, its writer *lingers* until the last messages are delivered.
+//! and [`Topic::send`]. A *writer* is the DDS writer in a publisher's `Mirror`. After a publisher has left, its writer
+//! *lingers* until the last messages are delivered. A relay stands for one DDS reader, except for a *prefetch* relay,
+//! which fills a writer before a reader has its relay.
 
 use super::lingering::{JournalPosition, LingeringWriters, LINGER};
 use super::mirror::{Lookup, Mirror, Mirrors, TopicState};
@@ -48,9 +50,10 @@ pub(super) enum Change {
     Remove(RelayId),
     /// The writer of this publisher belongs to a participant that was replaced.
     Withdraw(Gid),
-    /// A participant was replaced, to which the writers of departed publishers may belong.
+    /// A participant was replaced. Lingering writers may belong to it, so no publisher that continues a journal may
+    /// take one of them over.
     ForgetJournals,
-    /// The topic keeps this token until its writers have all messages so far.
+    /// The topic keeps this token until its writers have all messages so far. The main loop sees when it is dropped.
     CatchUp(Arc<()>),
 }
 
@@ -219,6 +222,7 @@ impl Topic {
         Ok(())
     }
 
+    /// Starts at the time `since` with each publisher that matches only this relay, and of which nothing was written.
     fn go_back(&mut self, relay: RelayId, since: Time) {
         for publication in self.outbound.publications.values_mut() {
             if publication.publisher.join_points.keys().eq([&relay]) && !publication.has_written {
@@ -231,6 +235,7 @@ impl Topic {
         if let RelayId::Dds(guid) = id {
             self.fallbacks.remove(&guid);
         }
+        // These publishers have lost their last relay. Nothing reads them now, so a writer's history would get stale.
         for mut publication in self.outbound.remove(id) {
             publication.record_progress(&self.state.checkpoint);
             let Publication { publisher, mirror, has_written, .. } = publication;
@@ -260,6 +265,7 @@ impl Topic {
         self.retire_publications(now);
         let Outbound { relays, publications, .. } = &mut self.outbound;
         let mut due = None;
+        // Round robin by GID, starting after `last_spender`. A change of `spent_until` shows who used up the limits.
         for turn in [(Excluded(self.last_spender), Unbounded), (Unbounded, Included(self.last_spender))] {
             for (gid, publication) in publications.range_mut(turn) {
                 publication.continue_journal(now, &mut self.lingering, relays, &self.state.topic);

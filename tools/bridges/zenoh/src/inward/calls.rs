@@ -1,6 +1,7 @@
 //! Forwards the requests of remote clients to local services, through a proxy of each client.
 //!
 //! The caller's bridge repeats a request until it gets a reply. `Executed` ensures that the service gets it only once.
+//! A request arrives as a Zenoh query, and may be faster than the liveliness token that announces its client.
 
 use super::executed::{Answer, Executed, Verdict};
 use crate::domain::Arrived;

@@ -1,6 +1,9 @@
 //! Sends the messages of one local publisher to the matching subscriptions of one site: as a feed to another bridge, or
 //! as plain samples to `rmw_zenoh_cpp`. Also confirms to the publisher, through the relays, how far the remote
 //! subscriptions have progressed, so that it can release messages.
+//!
+//! Messages are read from the publisher's ring. `local.join_points` has, for each remote subscription, the publisher's
+//! last message before that subscription joined. `history(qos)` is the depth of a latched history, and 0 if volatile.
 
 use super::sample_sender::{SampleSender, Turn};
 use crate::error::Result;
@@ -128,6 +131,7 @@ impl Publication {
                 feed.offer_again();
             }
             Transport::Refused(_) => {
+                // The subscriptions start again as if they had joined now.
                 for bound in self.local.join_points.values_mut() {
                     *bound = self.local.progress.head;
                 }
@@ -225,7 +229,8 @@ impl Publication {
         }
     }
 
-    /// Sends the pending messages, and returns the time at which to call again.
+    /// Sends the pending messages, and returns the time at which to call again. The transport is chosen first, once
+    /// `exports` (the local entities that the bridge has seen) has the publisher, or the publisher has left.
     pub(super) fn send(
         &mut self,
         turn: &mut Turn<'_>,
@@ -262,6 +267,7 @@ impl Publication {
                 for frame in frames {
                     turn.outbox.send(site, *id, frame, priorities);
                 }
+                // Count or log what the feed has noticed since the last call.
                 self.dropped_not_by_link += feed.take_dropped_at_start();
                 for TooLong { length, longest } in feed.take_too_long() {
                     self.dropped_not_by_link += 1;
@@ -315,6 +321,7 @@ impl Publication {
         }
     }
 
+    /// Whether a volatile subscription has joined after this message was published.
     fn precedes_volatile_subscription(&self, sequence: u64, relays: &Relays<Id>) -> bool {
         let mut later = self.local.join_points.iter().filter(|(_, joined)| **joined >= sequence);
         later.any(|(reader, _)| relays.get(reader).is_some_and(|relay| history(relay.qos()) == 0))
@@ -331,6 +338,7 @@ impl Publication {
         let is_complete = policy.congestion == Some(Congestion::Block)
             || (is_reliable && keeps_all && !policy.drops())
             || (is_lossless(&self.local.qos) && requested().any(is_lossless));
+        // The publisher's own depth counts only for reliable subscriptions. With a rate limit, the depth is 1.
         let offered = (is_reliable && !policy.drops()).then_some(&self.local.qos);
         let deepest = requested().chain(offered).map(|qos| kept(qos.history, qos.depth)).max();
         let depth = if policy.is_limited() { 1 } else { deepest.unwrap_or(1) };
@@ -351,6 +359,7 @@ impl Publication {
         }
     }
 
+    /// Chooses `Hidden` if the rules hide the publisher, a feed for another bridge, and samples for `rmw_zenoh_cpp`.
     fn find_transport(
         &self,
         turn: &Turn<'_>,
@@ -379,6 +388,8 @@ impl Publication {
         }
         if destination.site.is_some() {
             let id = frame::id(&token::gid(&sender.token));
+            // Successive publishers of a journal are one stream. `round` numbers the attempts to run the feed, and
+            // starts at random so that it differs from the rounds of other bridges.
             let origin = self.local.progress.journal.unwrap_or(id) as u32;
             let offer = Offer { token: sender.token, origin, lease: None };
             let round = RandomState::new().hash_one(());
@@ -412,6 +423,7 @@ impl Publication {
             Transport::Samples(sender) => has_left && sender.cursor.sequence >= head,
         };
         // The publisher need not keep the messages that KEEP_LAST would drop anyway, even while the link is down.
+        // But it keeps all of them while the feed is waiting for its first answer.
         let replaced = match (&mut self.transport, self.local.ring(relays)) {
             (Transport::Feed(_, feed), _) if feed.starting_for(now()).is_some() => 0,
             (Transport::Feed(_, feed), Some(ring)) => feed.replaced(&ring, &self.local.join_points, self.limits.newest),

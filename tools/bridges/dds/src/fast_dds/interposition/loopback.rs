@@ -10,7 +10,7 @@ use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::sync::{Arc, LazyLock};
 
-/// From sock_diag(7).
+/// From sock_diag(7). A reply's attributes follow its `nlmsghdr` (16 bytes) and its `inet_diag_msg` (72 bytes).
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const INET_DIAG_SKMEMINFO: u16 = 7;
 const REQUEST_LENGTH: u32 = 72;
@@ -45,12 +45,14 @@ pub(super) fn is_supported() -> bool {
 /// An `nlmsghdr` and an `inet_diag_req_v2`, for the socket that a datagram to this address would reach.
 fn request(address: SocketAddrV4) -> Vec<u8> {
     let host = [address.ip().octets(), [0; 4], [0; 4], [0; 4]].concat();
+    // The header: length, type, flags, and zeros for the sequence number and the port ID.
     let mut request = Vec::from(REQUEST_LENGTH.to_ne_bytes());
     request.extend(SOCK_DIAG_BY_FAMILY.to_ne_bytes());
     request.extend((libc::NLM_F_REQUEST as u16).to_ne_bytes());
     request.extend([0; 8]);
+    // The family, the protocol, a mask of the wanted attributes, and padding.
     request.extend([libc::AF_INET as u8, libc::IPPROTO_UDP as u8, 1 << (INET_DIAG_SKMEMINFO - 1), 0]);
-    // Any state, and any source port.
+    // Any state, and any source port. Then the destination port, and the host as both source and destination.
     request.extend([0xff, 0xff, 0xff, 0xff, 0, 0]);
     request.extend(address.port().to_be_bytes());
     request.extend(host.repeat(2));
@@ -67,6 +69,7 @@ fn parse(reply: &[u8]) -> Option<Load> {
     if half_word(4)? != SOCK_DIAG_BY_FAMILY {
         return None;
     }
+    // Each attribute begins with its length and its type, 16 bits each, and is padded to 4 bytes.
     let mut attribute = ATTRIBUTES_OFFSET;
     while half_word(attribute + 2)? != INET_DIAG_SKMEMINFO {
         attribute += usize::from(half_word(attribute)?.max(4)).next_multiple_of(4);
