@@ -109,6 +109,7 @@ impl<'a> Reaper<'a> {
         if reaped.is_empty() {
             return;
         }
+        // `ended` are all closed data writers. `lingering` finds the readers that still want their samples.
         let ended = Ended::all(self.graph);
         let lingering = Lingering::of(self.graph, ended.len());
         let is_wanted =
@@ -116,6 +117,7 @@ impl<'a> Reaper<'a> {
         let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
         // The contexts all of whose closed data writers stay.
         let mut unchanged: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
+        // Wanted data writers beyond the budget are dropped too, but only if their readers can count the loss.
         let mut excess = Budget::of_domain(&self.registry.dir).choose(wanted, max_kept);
         self.exempt_small_writers(&mut excess);
         excess.retain(|writer| lingering.may_drop(writer.slot.index, writer.must_go));
@@ -129,8 +131,8 @@ impl<'a> Reaper<'a> {
         }
     }
 
-    /// A context whose files are too large first loses only its data writers with large samples. The next sweep finds
-    /// out whether that was enough.
+    /// Shortens `excess`, so that a context whose files are too large first loses only its data writers
+    /// with large samples. The next sweep finds out whether that was enough.
     fn exempt_small_writers(&self, excess: &mut Vec<Excess>) {
         let mut large = HashMap::new();
         excess.retain(|writer| {
@@ -189,6 +191,7 @@ impl<'a> Reaper<'a> {
             }
             return;
         }
+        // Slots stay, so free only what they do not need: the log of thread events, and the other large blocks.
         files.unlink_timeline();
         files.evict_offers(&kept);
         if unread == Unread::Evict {
@@ -247,6 +250,7 @@ impl<'a> Reaper<'a> {
                 if end != End::Left {
                     self.mark_died(index, word, end);
                 }
+                // The owner may have died between its last commit and marking its readers, so mark them now.
                 lingering.mark_for(index, word);
             }
         }

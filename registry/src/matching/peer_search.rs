@@ -1,11 +1,11 @@
-//! Finds the peers of slots that change: by a search for each slot, or in one sorted copy of the directory for many
-//! slots.
+//! Finds the peers (the matching endpoints) of slots that change. It either searches the *directory*, the registry's
+//! table with one word for each slot, once for each slot, or makes one sorted copy of it for many slots.
 //!
 //! A context that leaves or is cleaned up after its death may own thousands of endpoints of one topic. A search for
 //! each of them would take quadratic time.
 //!
-//! The same search also counts the [`successors`](Search::successors) of a closed data writer, whose newer samples may
-//! make its own unnecessary.
+//! The same search also counts the [`successors`](Search::successors) of a closed data writer: the closed data writers
+//! with newer samples, as after restarts of one publisher. Their samples may make the older ones unnecessary.
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{count_words, Found, Graph};
@@ -37,6 +37,7 @@ struct SortKey {
     group: u64,
     /// When a publisher sent its newest sample. 0: unknown.
     last_sent: u64,
+    /// Orders the data writers by when they were closed.
     closed_at: u64,
 }
 
@@ -55,7 +56,7 @@ struct Snapshot {
     slots: Vec<(Key, u32)>,
     /// The CLOSED slots, each listed twice: once for each [`Timing`].
     closed: Vec<(Key, SortKey)>,
-    /// The classes of the publishers that followers had not subscribed to before the lists were made.
+    /// A bit for the class of each publisher that followers had not subscribed to before the lists were made.
     newcomers: u64,
 }
 
@@ -158,6 +159,7 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// The group is a hash of the match key (topic and type), and for a publisher also of its QoS without the depth.
     fn sort_key(&self, slot: SlotId, kind: Kind, hot: &HotCell, timing: Timing) -> SortKey {
         let closed_at = self.graph.closing_order(slot.index);
         let mut group = DefaultHasher::new();

@@ -3,6 +3,7 @@
 //!
 //! To avoid a `statfs` for each sample, a refresh *grants* the queue a little more than it needs, and a *denial* is
 //! remembered for a while. If the share is too small, a refresh first tries to free the memory of other processes.
+//! A sample's [`Rank`] says how firmly it is kept. *Expendable* samples have the lowest rank, and are evicted first.
 
 use shoal_registry::{Rank, SlotId};
 use shoal_shm::segment::Space;
@@ -19,10 +20,11 @@ const MIN_UNUSED_NS: u64 = 1_000_000_000;
 
 /// A queue's request for more memory.
 pub(crate) struct Growth<'a> {
+    /// The bytes that the queue has now.
     pub(crate) owned: u64,
-    /// The bytes that the queue needs with its next sample. It has `owned` bytes now.
+    /// The bytes that the queue needs with its next sample.
     pub(crate) needed: u64,
-    /// Computes the queue's share from the space and from `owned`.
+    /// Computes the queue's share from the free and total bytes of the file system, and from `owned`.
     pub(crate) rule: fn(Space, u64) -> u64,
     /// Computes how many bytes the [limit of pinned memory](shares::limit_of_pinned) allows the queue.
     pub(crate) ceiling: &'a dyn Fn(Space) -> u64,
@@ -110,13 +112,16 @@ impl Quota {
     pub(crate) fn refresh(&mut self, context: &Context, growth: &Growth<'_>) {
         let Growth { owned, needed, rule, at_risk, ring_of, .. } = *growth;
         let mut space = self.measure(context, growth);
+        // Free nothing for a queue that would not fit even into an empty file system.
         let could_fit = |space: Space| needed <= rule(Space { free: space.total, ..space }, 0);
         if let Some(rank) = at_risk.filter(|_| needed > self.share && space.is_some_and(could_fit)) {
+            // First free the blocks that no reader needs. `evictable` lists the blocks that are left.
             let evictable = context.reclaimer_for(0).free_unneeded(MIN_UNUSED_NS);
             space = self.measure(context, growth);
             let expendable = ring_of.map_or(0, |publisher| evictable.expendable_of_others(publisher));
             self.share_without_expendable =
                 space.map_or(0, |space| rule(Space { free: space.free.saturating_add(expendable), ..space }, owned));
+            // If that was not enough, evict samples of queues that are longer than `needed`.
             if needed > self.share && needed <= self.ceiling {
                 let fits_with = |more: u64| {
                     let with_more = |space: Space| Space { free: space.free.saturating_add(more), ..space };

@@ -4,7 +4,7 @@
 //! The evictor cannot ask the data writer, which may be stopped. So it applies the data writer's own rule
 //! ([`retention`]) to what the registry shows of the data writer and of its readers. It does that once for each
 //! [`Route`]: a sender with the addressee of its samples, which is all matched readers, one client, or the sender's own
-//! key table.
+//! key table (its copies of the newest samples of each key). The lowest rank is `Expendable`, the highest `Promised`.
 
 use std::collections::HashMap;
 
@@ -46,8 +46,8 @@ impl RouteNeeds {
     }
 }
 
-/// Computes the ranks of samples. The caller must read the offers before it creates the ranker. A data writer marks its
-/// readers before it offers a sample, so a reader that has no mark by now has read that sample.
+/// Computes the ranks of samples. The caller must read which samples are offered for eviction before it creates the
+/// ranker. A data writer marks its readers before it offers a sample, so a reader without a mark by now has read it.
 pub(super) struct SampleRanker<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
@@ -135,6 +135,7 @@ impl<'a> SampleRanker<'a> {
         let reader_kind = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
         let head = ring::newest(cell.head());
         let writer = self.writer_facts(&detail, cell, head)?;
+        // Start with what the sender keeps without any reader. Each reader with unread samples then adds its needs.
         let mut kept = retention(&writer, &ReaderFacts::default());
         // This call is needed only for its memory ordering, as in a data writer after a commit: a reader that joins too
         // late for the search below starts after the offered samples.
@@ -163,8 +164,8 @@ impl<'a> SampleRanker<'a> {
             let depth = matching::kept(requested.history(), requested.depth());
             kept = kept.and(retention(&writer, &facts.in_shortage(depth, block_len, self.total_bytes)));
         });
-        // Keep all samples as expendable for a remote reader that is behind, or for a bridge that is expected to
-        // restart.
+        // Keep all samples as expendable for a reliable remote reader that is behind. Also do so if the sender kept
+        // samples for such a reader at its last send (`has_backlog`) and has none now, because the bridge may restart.
         let awaits_bridge = || cell.qos().has_backlog() && !has_remote && !writer.has_ended;
         if is_remote_behind || awaits_bridge() {
             kept = kept.with(Rank::Expendable, u64::MAX);

@@ -1,5 +1,6 @@
-//! The thread that calls callbacks, during a lock-step run, in which one thread of the domain works at a time. Before
-//! each call the thread waits for its turn at the context's gate, as a wait does.
+//! How a context's callback thread finds its next call during a lock-step run, in which one thread of the domain works
+//! at a time. Like a thread in `rmw_wait`, it blocks in the context's *gate* until it is chosen to run. The gate asks
+//! [`GatedCalls`] what the thread waits for (`interest`), and lets it begin a call (`collect`).
 
 use std::time::Instant;
 
@@ -25,8 +26,8 @@ pub(super) fn next_call(notifier: &Notifier, registry: &Registry) -> Option<DueC
 
 struct GatedCalls<'a> {
     notifier: &'a Notifier,
-    /// The number of `set` calls when the thread entered the gate. After a further change the thread leaves the gate,
-    /// and enters it again with the new endpoints.
+    /// How often a callback had been set when the thread entered the gate. After a further change the thread leaves the
+    /// gate, and enters it again with the new endpoints.
     last_serial: u64,
 }
 
@@ -36,6 +37,7 @@ impl GatedCalls<'_> {
         let mut state = self.notifier.state.lock();
         let entry = state.entries.get(&key).filter(|entry| entry.callback.is_some() && state.busy.is_none())?;
         let source = entry.source.clone();
+        // This sets `busy`, which keeps other threads out while this one counts the arrivals without the lock.
         state.begin_count(key);
         drop(state);
         source.clear_stale_marks();
@@ -72,6 +74,8 @@ impl Waiter for GatedCalls<'_> {
     }
 
     fn collect(&mut self, scope: Scope) -> Option<DueCall> {
+        // In a turn, call the message callback of the chosen endpoint, which has that endpoint's first key. Between
+        // turns, call only the callbacks of events.
         if let Scope::Turn(endpoint) = scope {
             return self.begin(first_key(endpoint?));
         }

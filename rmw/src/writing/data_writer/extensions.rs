@@ -1,7 +1,8 @@
 //! The calls that give a data writer a work queue, a journal or keys, and that send attachments.
 //!
 //! In a work queue, one consumer claims each item, and the data writer keeps the item until it is acknowledged.
-//! The module `journal` explains journals, and [`KeyTable`] has the newest samples of each key.
+//! Readers find a journal through a [`Notice`], a file in the domain. [`KeyTable`] has the newest samples of each key.
+//! Other processes wait for the end of a queue's or journal's data writer, which `record_awaited_endpoint` records.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -137,6 +138,7 @@ impl DataWriter {
         );
     }
 
+    /// The matched readers, and whether the next sample may have an attachment.
     pub(crate) fn audience(&self) -> Result<Audience> {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());

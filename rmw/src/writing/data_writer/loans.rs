@@ -1,4 +1,7 @@
 //! Loans of a publisher: the user borrows shared memory, writes a message into it, and then sends or returns it.
+//!
+//! `state.loans` has the loans that are not sent yet. The user may *keep* a loan to read it after the send, and
+//! `readers.read_by_user` lists those. Chunks come from `state.cache`, and `writer.abandon` gives an unsent one back.
 
 use std::ops::Range;
 use std::ptr::NonNull;
@@ -23,6 +26,7 @@ impl DataWriter {
         let (owned, lent) = (state.cache.bytes(), state.loans.len() + state.readers.read_by_user.len());
         let mut reserved = self.memory(state, size).reserve_chunk().map_err(|source| no_memory(size, source))?;
         let WriterState { writer, cache, loans, .. } = state;
+        // A loan that reuses a spare block takes no new memory, so this check lets it pass.
         if lent >= LOANS_IN_RESERVE && cache.bytes() > owned && !self.has_reserve() {
             writer.abandon(cache, reserved);
             cache.shrink(0);
@@ -61,7 +65,7 @@ impl DataWriter {
     }
 
     /// Sends the message on loan at this address without copying it. This ends the loan even when it fails.
-    /// `stamped` is called as [`Outgoing::stamped`] is.
+    /// `stamped` gets the sample's [`Stamp`], as [`Outgoing::stamped`] does.
     ///
     /// [`Outgoing::stamped`]: crate::values::messages::Outgoing::stamped
     pub(crate) fn send_loan(&self, at: *const u8, size: usize, stamped: &dyn Fn(Stamp)) -> Result<u64> {
@@ -140,7 +144,7 @@ impl DataWriter {
         if let Some(reserved) = state.loans.end(buffer) {
             state.writer.abandon(&mut state.cache, reserved);
         } else if let Some(chunk) = kept.filter(|_| self.context.is_intact()) {
-            // The publisher may stay idle from now on, so the chunk is offered at once.
+            // The loan was sent and kept. The publisher may stay idle from now on, so offer the chunk for eviction now.
             state.writer.offer_again(chunk);
             let mut memory = self.memory(state, 0);
             memory.reclaim();

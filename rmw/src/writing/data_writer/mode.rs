@@ -1,5 +1,5 @@
 //! The modes of a data writer: stream, work queue or journal. They exclude each other, so a data writer has at most
-//! one. This file has their state, and what they and keys add to a commit.
+//! one. This file has their state, and the extra steps of a commit in each mode or for a message type with key fields.
 
 use shoal_registry::{HotCell, SampleKind};
 use shoal_shm::work_cell::Table;
@@ -104,6 +104,7 @@ impl Mode {
         let depths = Depths { history, readers: memory.readers.deepest_unread_by_key(registry, info.bit()) };
         sample.with_body(memory.cache, scratch, |encapsulation, body| keys.prepare(encapsulation, body));
         let sequence = self.commit(sample, memory, scratch, hot)?;
+        // The commit has succeeded, so the copy that `prepare` was given goes into the key table.
         let meta = memory.writer.last_meta();
         let is_held = &mut |chunk| memory.readers.is_held(registry, info, chunk);
         let context = memory.context;
@@ -120,6 +121,7 @@ impl Mode {
 pub(super) struct Flow {
     /// The most chunks that may be in flight (sent and not yet consumed).
     pub(super) window: u32,
+    /// The most chunks that were in flight so far.
     pub(super) peak: u64,
     pub(super) wake_at: Option<u64>,
     /// A consumer has joined.

@@ -1,5 +1,7 @@
 //! Which thread of a context runs next during the context's turn, and when the turn is over. This is for lock-step
-//! runs, in which waiting threads block in the context's gate until they are chosen.
+//! runs, in which waiting threads block in the context's gate until they are chosen. The usual calls for a thread are
+//! `arrive` when its wait begins, `next` until that returns [`Next::Run`], and `start` when the wait returns. A thread
+//! is `Waiting` in the gate, `Busy` with the work that it got, or `Away` if its wait ended before it was chosen.
 //!
 //! A thread with a triggered guard condition comes first, so timers fire before messages of the same step. Then comes
 //! the unread endpoint with the lowest [`EndpointOrder`].
@@ -36,7 +38,7 @@ const THREAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// What a waiting thread has to do next.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Report guard conditions and this endpoint to the user.
+    /// End the wait, and *report* guard conditions and this endpoint to the user as ready.
     Run(Option<SlotId>),
     /// Finish the turn, because nothing is left to do.
     Finish(TurnEnd),
@@ -90,6 +92,7 @@ pub(super) struct Schedule {
     /// The endpoints that were marked as unread in this turn, but had nothing to report.
     declined: Vec<SlotId>,
     chosen: Option<Choice>,
+    /// When the turn began, or when a thread was last chosen in it.
     chosen_at: Instant,
     watcher: Option<ThreadId>,
     /// Incremented when a thread changes its state, so that the watcher can tell that its check is stale.
@@ -145,7 +148,7 @@ impl Schedule {
         self.chosen.is_some_and(|choice| choice.thread == id)
     }
 
-    /// Finds a thread, or adds it.
+    /// Finds a thread, or adds it. `is_worker`: a new thread takes without having waited, as in an events executor.
     fn thread(&mut self, id: ThreadId, is_worker: bool) -> &mut Thread {
         let index = self.threads.iter().position(|thread| thread.id == id).unwrap_or_else(|| {
             self.known.insert(id);
@@ -155,7 +158,7 @@ impl Schedule {
         &mut self.threads[index]
     }
 
-    /// A thread enters the gate.
+    /// A thread enters the gate. `interest` is what it waits for. A *poll* is a wait with a zero timeout.
     pub(super) fn arrive(&mut self, view: &impl View, id: ThreadId, doorbell: DoorbellId, interest: Awaited) {
         self.learn_endpoints(view, &interest);
         // An executor may move to another thread. The earlier thread then does not come back.
@@ -172,6 +175,7 @@ impl Schedule {
         thread.doorbell = Some(doorbell);
         thread.activity = Activity::Waiting;
         thread.has_sent_request = false;
+        // The countdown detects a wall timer from the timeouts of the thread's successive waits.
         thread.countdown.begin_wait(interest.timed);
         thread.interest = interest;
         if thread.countdown.is_certain() {
@@ -210,6 +214,7 @@ impl Schedule {
         if !self.missing_endpoints.is_empty() {
             return Next::Wait;
         }
+        // Choose only while no thread can be working: none has work, or the watcher has found all of them asleep.
         let is_asleep = self.asleep_at == Some(self.changes);
         if self.chosen.is_none() && (is_asleep || !self.has_work_outside()) {
             self.chosen = self.choose(view, |_| true);
@@ -246,6 +251,7 @@ impl Schedule {
 
     /// Whether a thread outside the gate may still be handling a message or a guard condition.
     fn has_work_outside(&self) -> bool {
+        // The callbacks of the context's callback thread hand messages to other threads, which may be unknown here.
         let passes_work_on = |thread: &Thread| thread.interest.calls_back && !thread.interest.endpoints.is_empty();
         self.threads.iter().any(|thread| thread.activity == Activity::Busy || passes_work_on(thread))
     }
@@ -380,7 +386,8 @@ impl Schedule {
 
     /// Checks the threads of the process at the end of a turn, for work that the run does not wait for.
     pub(super) fn inspect(&mut self, threads: &[ThreadSnapshot]) {
-        // Such a turn ends only when the whole process sleeps, so it covers work that is handed to another thread.
+        // A turn with work outside the gate ends only when the whole process sleeps. So the turn also covers the work
+        // of an unknown thread that has run and now waits for another thread, but not of one that runs or has a timer.
         let includes_handed_work = self.has_work_outside();
         let works_on_its_own = |thread: &ThreadSnapshot| {
             let has_run = self.first_switches.get(&thread.id) != Some(&thread.switches);

@@ -1,4 +1,6 @@
-//! The count of a reader's samples by [`Fate`], including the samples that never reached the reader.
+//! Counts a reader's samples by their [`Fate`]: delivered, replaced, lost, and so on. This file also finds
+//! the samples that never reached the reader, because their ended data writer was freed or a bridge has lost them.
+//! A [`Source`] is the reader's record of one data writer or journal.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -35,13 +37,13 @@ impl SampleCounts {
         self.fates.add(count, fate, &self.setup);
     }
 
-    /// Gives a sample that leaves the filter's queue its final fate.
+    /// Gives a sample its final fate when it leaves the queue of samples that have passed the content filter.
     pub(super) fn dequeue(&mut self, fate: Fate) {
         self.fates.queued -= 1;
         self.add(1, fate);
     }
 
-    /// Gives all samples with the fate [`Fate::Unfiltered`] their final one.
+    /// Gives a final fate to all samples that were gone before the content filter saw them ([`Fate::Unfiltered`]).
     pub(crate) fn resolve_unfiltered(&mut self, fate: Fate) {
         let count = std::mem::take(&mut self.fates.unfiltered);
         self.add(count, fate);
@@ -50,6 +52,7 @@ impl SampleCounts {
     /// Warns if the `depth` has just left a late joiner with nothing of the history of the source at `index`.
     pub(crate) fn warn_if_history_skipped(&self, list: &SourceList, index: usize, depth: u64) {
         let source = &list[index];
+        // The reader began after sample `start`. The history ends at `join_bound`, and has at most `latched` samples.
         if self.fates.delivered > 0 || source.start >= source.join_bound || list.has_unread(source) {
             return;
         }
@@ -65,6 +68,7 @@ impl SampleCounts {
     /// updated the sources' `is_keyed` flags.
     #[cold]
     pub(super) fn count_dropped(&mut self, list: &mut SourceList, window: &Window) -> bool {
+        // Each notice names a freed data writer and its last sample. The closure returns how many samples were unread.
         let count = self.setup.context.registry().own(self.setup.slot).take_dropped(|notice| {
             let source = list.iter_mut().find(|source| source.id.slot().is_some_and(|slot| notice.is_of(slot)));
             let Some(source) = source else { return notice.samples_after(0) };
@@ -77,6 +81,7 @@ impl SampleCounts {
             return false;
         }
         list.find_keyed();
+        // With keys or a filter, the reader may want samples that are older than the newest `depth`.
         let has_depth = window.fate_of_surplus() == Fate::Replaced && !list.has_keys && !window.filters_all;
         let lost = if has_depth { count.min(window.depth) } else { count };
         self.has_cut_stream.set(true);
