@@ -1,4 +1,5 @@
-//! How long a run may take before it counts as a hang. Real time never counts.
+//! How much virtual time and CPU time a `shoal sim` run may take before it counts as a hang. Real time never counts.
+//! Virtual time begins at `START`. The limits are derived from an earlier run of the same command where possible.
 
 use crate::options::Options;
 use crate::outcome::{Outcome, Reason};
@@ -17,14 +18,14 @@ pub struct Deadline {
 }
 
 impl Deadline {
-    /// For a search, while the usual length of the command is not known.
+    /// For a search through seeds, while the usual length of the command is not known. No limits with `--duration`.
     pub fn of_options(options: &Options) -> Self {
         let generous = Self { time: Some(24 * 3600 * SECOND), cpu_time: Some(600 * SECOND) };
         options.duration.map_or(generous, |_| Self::default())
     }
 
-    /// For variants of `run`. The margins are wide: a variant may wait for a test's timeout, and switches cost CPU
-    /// time.
+    /// For repetitions of `run` with other delays and thread switches. The margins are wide: a repetition may wait for
+    /// a test's timeout, and switches cost CPU time.
     pub fn like(run: &Outcome) -> Self {
         let cpu_seconds = (20.0 * (run.command_cpu_seconds + run.supervisor_cpu_seconds)).ceil() as u64 + 20;
         Self { time: Some(5 * (run.end - START) + 120 * SECOND), cpu_time: Some(cpu_seconds * SECOND) }
@@ -41,6 +42,7 @@ impl Deadline {
 
 /// Applies a deadline to one run.
 pub struct Watchdog {
+    /// A fixed limit of virtual time, such as `--timeout`. It replaces that of `deadline`, and delays do not extend it.
     pub timeout: Option<u64>,
     deadline: Deadline,
     last_reading: Instant,

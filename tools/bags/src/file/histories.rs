@@ -1,8 +1,9 @@
 //! The metadata record that lets a player find the latched messages of any moment without reading the whole bag.
 //!
-//! A file begins with the latched messages of earlier files, and its indexes count the messages of each channel. If a
-//! channel has only one publisher, a player thus needs only the newest `depth` messages before the start. No index
-//! shows whether that is the case, so this record stores the depth for each latched channel.
+//! A player that starts in the middle of a bag first needs the latched messages from before that time. A file repeats
+//! those of earlier files, and its indexes count the messages of each MCAP channel. So if a channel has only one
+//! publisher (a [`Sender`]), its newest `depth` messages before the start suffice. No index shows the publishers, so
+//! this record stores the depth for each latched channel. The key is the channel ID.
 
 use super::sender::Sender;
 use mcap::records::{Metadata, Record};
@@ -32,6 +33,7 @@ pub(crate) struct History {
 pub(crate) struct Histories(BTreeMap<u16, (Option<Sender>, Option<History>)>);
 
 impl Histories {
+    /// Records a message that was written to the file. Without a `sender`, its channel gets no history.
     pub(super) fn add(&mut self, channel: u16, sender: Option<Sender>) {
         let own = sender.filter(|sender| sender.depth < UNREPEATED_DEPTH);
         let own = own.map(|sender| History { depth: sender.depth, expires: sender.lifespan != Qos::INFINITE });

@@ -1,6 +1,8 @@
 //! Reads any input that the player accepts: a file or bag that may still grow, or several bags merged by time.
 //!
-//! A growing bag is followed from file to file. The latched messages that each file repeats are skipped.
+//! A growing bag is followed from file to file. Each file begins by repeating the latched messages of earlier files,
+//! and those are skipped. `shoal record` locks the file that it writes, and a follower then `knows_its_writer`. At the
+//! end of the data, the outcome is `EndOfStream` (complete), `Broken` (incomplete) or `TimedOut` (more may come).
 
 use super::follower::{wait_for, McapFollower, Next};
 use super::messages::channel;
@@ -64,6 +66,7 @@ struct FileSequence {
     warnings: Vec<String>,
     taken_warnings: usize,
     repeats: Repeats,
+    /// An earlier file was incomplete.
     is_broken: bool,
     /// How many messages the earlier files have had.
     earlier_messages: u64,
@@ -78,6 +81,7 @@ impl Feed {
     pub fn open(paths: &[PathBuf]) -> Result<Feed> {
         let bags = paths.iter().map(|path| Bag::find(path)).collect::<Result<Vec<_>>>()?;
         let from = match &bags[..] {
+            // A track is a list of files that are read one after the other. `numbered(last, 1)` names the next file.
             [bag] if bag.tracks.len() == 1 && bag.files().all(|path| is_followed(path, bag)) => {
                 let mut later: VecDeque<_> = bag.files().cloned().collect();
                 let path = later.pop_front().unwrap_or_default();
@@ -194,7 +198,8 @@ impl FileSequence {
                 Next::Nothing(outcome) => self.check_for_short_copy(outcome),
             };
             let messages = self.earlier_messages + self.follower.messages();
-            // Other programs hold no lock, but a file that has a successor is no longer being written.
+            // Go on to the next file if this one is over. Recorders other than `shoal record` hold no lock, but a file
+            // that has a successor is no longer being written.
             let is_over = outcome != Outcome::TimedOut || (!self.follower.knows_its_writer() && !self.later.is_empty());
             let next_file = if is_over { self.later.front().cloned().or_else(|| self.unlisted_file()) } else { None };
             let Some(path) = next_file else {
@@ -241,7 +246,8 @@ impl FileSequence {
         self.repeats.is_repeated(topic, fingerprint, self.follower.may_have_repeated(), profiles)
     }
 
-    /// The next file of a running recording. The recorder creates it before closing the current file.
+    /// The next file of a running recording, if `shoal record` has written it (`is_own`) or the bag has a later one.
+    /// The recorder creates it before closing the current file.
     fn unlisted_file(&self) -> Option<PathBuf> {
         let is_recording = self.may_go_on && self.follower.knows_its_writer();
         numbered(&self.path, 1).filter(|next| is_recording && (is_own(next) || self.is_left_behind()))

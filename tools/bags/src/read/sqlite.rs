@@ -185,6 +185,7 @@ impl Database {
         })
     }
 
+    /// Finds the topics that the user has not selected, and the latched ones that need messages from before the start.
     fn query(&self, channels: &Channels<'_>) -> Query {
         let start = channels.topics.start;
         let mut query = Query { start, earliest: start, unwanted: Vec::new(), latched: BTreeMap::new() };
@@ -223,7 +224,8 @@ impl Database {
         })
     }
 
-    /// Sends the selected messages up to the last one, or until the receiver of `out` is dropped.
+    /// Sends the latched messages from before the start, then the other selected messages, and last an error if there
+    /// was one. Stops if the receiver of `out` is dropped.
     fn send(&self, query: &Query, out: &SyncSender<RowBatch>) {
         let messages = self.select("topic_id, timestamp, data");
         let (mut batch, mut size) = (Vec::new(), 0);
@@ -281,6 +283,7 @@ impl Messages for Rows {
             for (header, data) in &mut self.batch {
                 match channels.topic(header.channel_id, header.log_time) {
                     Some(Some(topic)) => return Some(Message::new(&header, topic, data)),
+                    // The topic is known, but the message is not selected.
                     Some(None) => {}
                     None => self.unknown += 1,
                 }

@@ -1,5 +1,6 @@
 //! Checks and completes `metadata.yaml` for *stock* readers: rosbag2 and the Python package `rosbags`. They need more
-//! of that file than shoal does, which reads the rest from the bag's files. `top` is always the map below [`TOP`].
+//! of that file than shoal does, which reads the rest from the bag's files. `top` is always the map below [`TOP`], the
+//! only top-level key. A [`Node`] is a YAML value, and a *packing* is the compression of a file as a whole.
 
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result};
@@ -131,6 +132,7 @@ fn correct_files(top: &mut Node, folder: &Path) {
     }
     top.set("relative_file_paths", Node::List(names));
     let is_by_file = top.at("compression_mode").text().eq_ignore_ascii_case("file");
+    // Correct the compression only if all files agree with each other, and contradict `metadata.yaml`.
     let (mode, format) = match packings.first() {
         _ if packings.windows(2).any(|pair| pair[0] != pair[1]) => return,
         Some(None) if is_by_file => ("", ""),
@@ -154,7 +156,7 @@ pub(super) fn name_of(file: &Path, folder: &Path, version: u32) -> Node {
 }
 
 /// New metadata with the storage, compression, custom data and ROS distribution that `files` show. It has no file
-/// names, topics or counts yet.
+/// names, topics or counts yet. `entries` are added to the custom data.
 pub(super) fn fresh(files: &[Contents], entries: &Node) -> Result<Node> {
     let empty = Description { topics: &[], files: &[], distribution: "", custom_data: &[] }.text();
     let mut top = yaml::parse(&empty).map_err(Error::Incomplete)?.root;

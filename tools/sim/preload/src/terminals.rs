@@ -1,8 +1,9 @@
-//! Pseudo terminals between the processes of a run.
+//! Makes pseudo terminals between the processes of a `shoal sim` run repeatable.
 //!
-//! A kernel worker moves the bytes from one end to the other, on the real clock. `read` and `poll` wait for that worker
-//! if they find nothing, but other calls do not. So to be repeatable, a reader reads until nothing is left, and calls
-//! `poll` before `epoll` or `FIONREAD`.
+//! A kernel worker thread moves the bytes between the two ends, master and slave, on the real clock. So whether a
+//! reader finds them just after a write is a race. The kernel's `read` and `poll` wait for that worker if they find
+//! nothing, but other calls do not. So this library reads until nothing is left, and calls `poll` before `epoll` or
+//! `FIONREAD`. Where that is not enough, `await_kernel` sleeps for some real time.
 
 use crate::descriptor_set::DescriptorSet;
 use crate::kinds::{kind_of, Kind};
@@ -12,7 +13,7 @@ use crate::system::{call, number, output, to_c, PollFd, POLLIN};
 use core::ffi::{c_int, c_ulong};
 use core::sync::atomic::Ordering::Relaxed;
 
-/// The real time that the worker gets where no call waits for it.
+/// The real time in ns that the worker gets where no call waits for it.
 const WORKER_TIME: u64 = 2_000_000;
 
 const FIONREAD: u32 = 0x541b;
@@ -41,6 +42,7 @@ fn settings(descriptor: c_int) -> Termios {
     settings
 }
 
+/// Polls with a zero timeout. If nothing is readable, the kernel lets the worker finish before it returns.
 fn await_worker(descriptor: c_int) {
     let mut polled = PollFd { descriptor, events: POLLIN, found: 0 };
     // SAFETY: the pointers are those to one `pollfd` and to a timeout.
@@ -67,8 +69,9 @@ pub fn reading_rules(descriptor: c_int, kind: Kind) -> (bool, u8, u8) {
 /// The descriptors that were terminals when they were added to an epoll.
 pub static IN_EPOLL: DescriptorSet = DescriptorSet::new();
 
-/// The worker makes the bytes readable before it notifies epoll, and `poll` does not wait once they are readable.
-/// `FIONREAD` needs a lock that the worker holds until it has done both.
+/// Waits until epoll knows of all written bytes. `poll` alone is not enough: the worker makes the bytes readable before
+/// it notifies epoll, and `poll` does not wait once they are readable. So `FIONREAD` follows, which needs a lock that
+/// the worker holds until it has done both.
 pub fn before_epoll() {
     for descriptor in IN_EPOLL.members() {
         await_worker(descriptor);
@@ -77,6 +80,8 @@ pub fn before_epoll() {
     }
 }
 
+/// Replaces the C library's `ioctl`, so that `FIONREAD` on a terminal counts all written bytes. If some are readable
+/// already, `poll` does not wait for the rest, so the first such call after a write sleeps.
 #[no_mangle]
 unsafe extern "C" fn ioctl(descriptor: c_int, command: c_ulong, argument: usize) -> c_int {
     // SAFETY: these are the caller's arguments.

@@ -1,4 +1,8 @@
-//! Finds the operations whose order in the failing run differs from that in the undisturbed run.
+//! Finds the operations whose order in the failing run differs from that in the undisturbed run, in which no seed
+//! delays anything. For example, a talker now publishes before the listener has subscribed.
+//!
+//! A [`Point`] names the same operation in both runs: `who` is the node or program, and `what` the topic or service.
+//! An [`Event`] is a point with the time at which one run has reached it.
 
 use crate::error::Error;
 use crate::folders::OPERATIONS_FILE;
@@ -22,6 +26,7 @@ fn of_listening(Event { point, is_latched, .. }: &Event) -> Option<&str> {
     (matches!(point.operation, Operation::Subscribe | Operation::Serve) && !is_latched).then_some(&point.what)
 }
 
+/// Selects the takes of messages, requests and responses, which are the operations that have a `sender`.
 fn of_callback(Event { point, .. }: &Event) -> Option<&str> {
     point.operation.sender().map(|_| &*point.who)
 }
@@ -54,9 +59,11 @@ fn operations_of(trial: &Trial) -> Result<Vec<Event>, Error> {
     Ok(events)
 }
 
-/// Finds each operation selected by `late` that was overtaken by one selected by `early`, with the first that did so.
+/// Finds the pairs `(a, b)` of one group in which `a` comes before `b` in the `failing` run, but after `b` in the
+/// `usual` one. `early` selects the `a`, and `late` the `b`. Each `b` is listed once, with its first `a`.
 fn reorderings<'a>(failing: &'a [Event], usual: &'a [Event], early: Group, late: Group) -> Vec<(&'a Event, &'a Point)> {
     let positions: HashMap<_, _> = usual.iter().enumerate().map(|(index, event)| (&event.point, index)).collect();
+    // The candidates for `b` that the failing run has not reached yet, by group and by position in the usual run.
     let mut not_yet_seen: BTreeSet<_> =
         usual.iter().enumerate().filter_map(|(index, it)| Some((late(it)?, index))).collect();
     let mut pairs = Vec::new();

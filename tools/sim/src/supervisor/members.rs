@@ -1,4 +1,6 @@
-//! The supervisor's records of the threads and processes of a run. A *call* is a system call that it intercepts.
+//! The supervisor's records of the threads and processes of a `shoal sim` run. A *call* is a system call that the
+//! supervisor intercepts, or a *request* of the preloaded library. The thread sleeps until the supervisor answers.
+//! A [`ThreadId`] is the scheduler's number for a thread, and a `tid` is the kernel's.
 
 use super::nodes::{ProcessInfo, ThreadActivity};
 use crate::linux::listener::{Answer, Call, Notification};
@@ -38,7 +40,7 @@ pub struct Thread {
     pub state: ThreadState,
     /// The latest call.
     pub notification: Notification,
-    /// The idle request that a signal has interrupted. If the thread repeats it, the handler had `SA_RESTART`.
+    /// The request to sleep that a signal has interrupted. If the thread repeats it, the handler had `SA_RESTART`.
     pub interrupted: Option<Call>,
     /// The futexes of the latest call.
     pub futexes: Vec<FutexWait>,
@@ -122,7 +124,7 @@ pub struct Members {
     /// The parent of each process. An entry stays until `take_relatives_of_dead` has seen the death.
     pub parents: HashMap<Pid, Pid>,
     ids: HashMap<Pid, ThreadId>,
-    /// The IDs of all threads so far, in the order of their creation.
+    /// The `tid` of each thread so far, in the order of their creation.
     pub history: Vec<i32>,
 }
 
@@ -227,6 +229,7 @@ impl Members {
         relatives
     }
 
+    /// Identifies a futex word: by file and offset if it is in a shared mapping, and otherwise by process and address.
     pub fn futex_key(&mut self, id: ThreadId, address: u64, is_private: bool) -> FutexKey {
         let &Thread { tid, pid, .. } = &self.threads[&id];
         let private = FutexKey::Private { process: pid.as_raw(), address };

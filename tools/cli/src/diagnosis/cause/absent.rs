@@ -1,4 +1,8 @@
-//! Findings for a topic or service with endpoints on one side only: where the missing node may be.
+//! Findings for a topic or service with endpoints on one side only: where the missing node may be. In this order, it
+//! may have died, run in another domain or as another user, use a similar name, or have ended cleanly.
+//!
+//! A node's [`Role`] is that of a robot's node, a viewer such as RViz, or a tool such as a recorder. A [`Verdict`]
+//! answers whether messages arrive. A `remark` is a finding without advice, and a `note` is one with advice.
 
 use super::ended::Ended;
 use super::similar_names::{are_siblings, closest, Similarity};
@@ -100,7 +104,8 @@ impl MissingPeer<'_> {
         self.ends.first().map_or(Kind::Node, |end| end.detail.kind)
     }
 
-    /// A finding that the missing node has ended. `died` selects nodes that ended without a shutdown.
+    /// A finding that the missing node has ended, or still `runs` and has closed its endpoint. `died` selects the nodes
+    /// that ended without a shutdown, and otherwise those are left out.
     pub fn ended(&self, died: bool) -> Option<Finding> {
         let ended = self.last_ended(died)?;
         let start = format!("no node {} {} any more: ", verb(self.missing, 1), self.name);
@@ -174,7 +179,8 @@ impl MissingPeer<'_> {
         self.domain.endpoints(self.present(), other).any(|end| Role::of(end) != Role::Tool)
     }
 
-    /// A guess that the missing endpoint has a nearly equal name. Unless the user has asked, both names have to be unused.
+    /// A guess that the missing endpoint has a similar name. Unless the user has asked, both names have to be unused.
+    /// A viewer on the missing side suggests that this name is correct, so the other name must then be unused too.
     fn misnamed(&self, is_asked: bool) -> Option<Finding> {
         let is_viewed = self.domain.endpoints(self.missing, self.name).any(|end| Role::of(end) == Role::Viewer);
         if !is_asked && (is_viewed || !self.ends.iter().any(|end| is_of_robot(*end))) {

@@ -66,6 +66,7 @@ pub struct Domain {
     pub snapshot: Snapshot,
     /// Nodes and endpoints that have left the graph, and whose slots are not reused yet.
     pub departed: Vec<Departed>,
+    /// The lock-step run, if there is one.
     pub run: Option<RunView>,
     node_names: HashMap<SlotId, String>,
     /// For each name, the indices of its endpoints in `snapshot.live`.
@@ -85,6 +86,8 @@ pub struct Domain {
 }
 
 impl Domain {
+    /// `all` are the processes of this computer. `collector` is from the previous measurement, and the returned one is
+    /// for the next.
     pub(super) fn measure(
         open: OpenDomain,
         mut snapshot: Snapshot,

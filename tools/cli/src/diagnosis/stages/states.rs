@@ -1,6 +1,6 @@
 //! The rules that classify a sender, reader or client, and give each state a verdict. They are pure functions of the
 //! numbers in [`Published`], [`Stages`] and [`Call`], and the first rule that applies wins. A service counts as a
-//! reader of requests. All times are in ns.
+//! reader of requests. The verdict answers `shoal why`: do the messages arrive? All times are in ns.
 
 use crate::diagnosis::finding::Verdict;
 use crate::diagnosis::timing::{DominantWork, Durations, Work};
@@ -103,12 +103,13 @@ impl Counts {
         [self.taken, self.skipped, self.lost, self.rejected].into_iter().fold(0, u64::saturating_add)
     }
 
+    /// Whether `part` is more than the share of all messages that a reader may miss.
     fn is_many(&self, part: u64) -> bool {
         part as f64 > MAX_MISSED_SHARE * self.all() as f64
     }
 }
 
-/// The stages for one reader.
+/// What was measured at each stage of the way to one reader: publishing, waiting in the queue, and the callback.
 #[derive(Clone, Debug, Default)]
 pub struct Stages {
     /// The senders that match.
@@ -122,6 +123,7 @@ pub struct Stages {
     pub waited: Option<u64>,
     /// The time from publish to take.
     pub age: Option<u64>,
+    /// How long the reader's callback takes.
     pub handled: Option<Durations>,
     /// The duration of the longest completed work on the reader's threads.
     pub longest_work: u64,
@@ -185,6 +187,7 @@ impl Stages {
         // A measurement can be shorter than a callback or the gap between stalls or bursts, so the totals count too.
         let has_skipped = self.total.is_many(self.total.skipped);
         let stall_period = if has_skipped { self.skip_period } else { 0 };
+        // The reader takes nothing, for much longer than its earlier callbacks or stalls would explain.
         if self.recent.taken == 0 && self.waited.is_some_and(|it| is_stuck(it, self.longest_work.max(stall_period))) {
             let is_in_callback = self.dominant_work.is_some_and(|it| it.has_exact_time && it.work != Work::Other);
             let may_rest = (self.wants_only_newest || self.is_remote) && self.total.taken > 0 && !is_in_callback;
@@ -193,6 +196,7 @@ impl Stages {
         if self.recent.is_many(self.recent.lost) || (self.lacks_memory && self.recent.skipped + self.recent.lost > 0) {
             return ReaderState::Losing;
         }
+        // Earlier skips still count if the last one is recent, if messages wait, or between two bursts.
         let is_idle = self.recent.all() == 0;
         let skipped_recently = !is_stuck(self.since_skip, stall_period);
         let skips_again = skipped_recently || self.waited.is_some() || (is_idle && self.has_bursts);
@@ -205,6 +209,7 @@ impl Stages {
     }
 
     fn state_without_backlog(&self, has_skipped: bool) -> ReaderState {
+        // The cause of a wait is known: the thread gets no CPU, or its work was timed exactly.
         let is_explained = self.is_starved || self.dominant_work.is_some_and(|work| work.has_exact_time);
         if self.has_expired {
             ReaderState::Expired
@@ -255,8 +260,9 @@ pub struct Call {
     pub sent: u64,
     /// Whether a request waits at the service.
     pub is_untaken: bool,
+    /// How many responses the service has sent.
     pub answered: u64,
-    /// `None`: the client is remote or runs on an older release.
+    /// How many responses the client has taken. `None`: the client is remote or runs on an older release.
     pub received: Option<u64>,
     /// The age of the oldest request after the newest response.
     pub unanswered_for: Option<u64>,
