@@ -59,7 +59,8 @@ impl Views {
             enters
         });
         if !self.held.is_empty() {
-            // Callers treat a writer as gone if it sent before `read_at` and is not listed. A held one must not count.
+            // Callers treat a writer as gone if it sent before `read_at` and is not listed. A held writer must not
+            // count as gone, so use the earliest possible time.
             graph.read_at = Time::default();
         }
         self.merged = graph.endpoints.iter().map(|(guid, _)| *guid).collect();

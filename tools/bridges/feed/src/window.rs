@@ -1,5 +1,5 @@
-//! Flow control of one feed: the frames that have not arrived, and how many more may follow. The congestion window is
-//! how many bytes may be in flight. The receiver acknowledges frames with receipts.
+//! The sender's flow control for one feed. A frame (a protocol message with numbered entries) is *in flight* until the
+//! receiver acknowledges it with a *receipt*. The congestion window is how many bytes may be in flight.
 //!
 //! The window grows while receipts come as fast as on an idle link, and shrinks when they take longer, so a fast link
 //! is filled whatever its round trip. If any link of the path is slow, messages wait in the publisher's ring, where
@@ -41,7 +41,7 @@ const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);
 /// After this long without a frame, the measurements of a slow link are discarded.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A frame that has not arrived.
+/// What the sender knows of a frame that it has sent.
 pub(crate) struct Sent {
     /// The number of the frame's last entry.
     pub(crate) number: u64,
@@ -64,6 +64,7 @@ struct InFlight {
 }
 
 pub(crate) struct Window {
+    /// The frames in flight, oldest first. `bytes` is their total cost, and `size` is the congestion window.
     frames: VecDeque<InFlight>,
     bytes: usize,
     size: usize,
@@ -208,6 +209,7 @@ impl Window {
         traffic
     }
 
+    /// Adjusts the window after a receipt for `arrived` bytes. `last` is the newest frame that the receipt covers.
     fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, path: &Path) {
         if !last.shows_congestion(now, path) {
             // Grow only if at least half of the window is in use, and more slowly after the first congestion.

@@ -1,9 +1,13 @@
 //! The open calls of a bridge, as a file in the domain's folder from which a restarted bridge continues them.
 //!
-//! The file is replaced atomically, right after requests were taken and sent. A crash in between leaves a gap. But a
-//! client keeps its last request in its ring, so the next bridge reads that again and forwards it unless the file lists
-//! it. Any earlier request in the gap is logged as lost. The next bridge removes the file when it has taken everything
-//! over, or when the requests are too old. A *group* is the remote services that share one name.
+//! A bridge takes the requests of local clients, and forwards them to remote services. A *group* is the remote services
+//! that share one name; the bridge *offers* a group while it has proxies for it. `write` saves this bridge's state, and
+//! `Checkpoints` reads what earlier bridges have left.
+//!
+//! The file is replaced atomically, right after requests were taken and sent. If the bridge crashes before that, the
+//! file lacks those requests. But a client keeps its last request in its ring, so the next bridge reads that again and
+//! forwards it unless the file lists it. Any earlier request that the file lacks is logged as lost. The next bridge
+//! removes the file when it has taken everything over, or when the requests are too old.
 
 use super::services::Call;
 use crate::files::{self, LeftFile};
@@ -164,7 +168,8 @@ impl Checkpoints {
         taken
     }
 
-    /// Takes a group over, with the earliest offer and the newest progress. `None`: no earlier bridge offered it.
+    /// Takes a group over. If several bridges offered it, the earliest offer and the newest file's request numbers
+    /// count. `None`: no earlier bridge offered the group, or it was taken over before.
     pub(super) fn take_group(&mut self, key: &str) -> Option<ResumePoint<'_>> {
         let group = group_id(key);
         let offering = self.0.values_mut().filter_map(|checkpoint| {

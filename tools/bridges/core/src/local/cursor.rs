@@ -6,12 +6,12 @@ use shoal_rmw::tools::Peeked;
 use shoal_rmw::{Ending, Result};
 use std::time::Duration;
 
-/// Which messages have to cross.
+/// Which messages have to cross the bridge.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     /// Only this many of the newest messages cross. `None`: all messages that the publisher still has cross.
     pub newest: Option<u64>,
-    /// The smallest depth among the subscriptions, if they differ in depth.
+    /// The smallest depth among the remote subscriptions, if they differ in depth.
     pub shallowest: Option<u64>,
     /// A message that is at most this old crosses even if it is not among the `newest`, so that a burst is complete.
     pub burst: Option<Duration>,
@@ -36,7 +36,7 @@ pub enum End {
     Left,
 }
 
-/// A position in the stream of a publisher.
+/// A position in the stream of a publisher. Messages are named by their sequence numbers; `head` is the newest one.
 #[derive(Default)]
 pub struct Cursor {
     /// The last message that was read or skipped.
@@ -49,6 +49,7 @@ pub struct Cursor {
     pub dropped: u64,
     /// How many messages of each key the history has. 0: the history is not read by key.
     key_history: u64,
+    /// `end` has already returned the end of the stream, and `End::Left`.
     has_ended: bool,
     has_left: bool,
 }
@@ -176,8 +177,8 @@ impl Cursor {
         Ok(None)
     }
 
-    /// Skips the history up to `last` that newer messages with the same keys have replaced. Returns the `replaced` of
-    /// [`message`](Self::message) for a keyed stream, which is at most the given one.
+    /// For a keyed stream, where only newer messages with the same key replace a message. Skips the replaced messages
+    /// of the history, up to `last`. Returns up to which message, at most `replaced`, all next messages are replaced.
     fn replaced_by_key(&mut self, stream: &impl Stream, limits: &Limits, replaced: u64, last: u64) -> Result<u64> {
         if self.key_history > 0 && self.sequence < self.bound {
             let history = stream.replaced(self.sequence, self.bound, self.key_history)?;

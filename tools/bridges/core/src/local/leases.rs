@@ -39,7 +39,7 @@ impl<Key> Default for Leases<Key> {
 }
 
 impl<Key: Eq + Hash> Leases<Key> {
-    /// Adds a publisher, unless its lease is infinite. Its first renewal is due at once.
+    /// Adds a publisher, unless its lease is infinite. Its first renewal is due at once: `Time::default()` is the boot.
     pub fn add(&mut self, key: Key, qos: &Qos) {
         if let Some(duration) = span(qos.lease) {
             self.0.insert(key, Lease { duration, due: Time::default() });

@@ -93,7 +93,8 @@ pub struct Outbound<Id, T> {
     /// How many messages were lost because their publishers left unread, and how many of them were reported.
     lost: u64,
     reported: u64,
-    /// For each relay, the losses before it was added. Relays miss the same messages, so `lost` is their maximum.
+    /// For each relay, the value of `reported` at its first poll. A relay counts only its own later losses. All relays
+    /// miss the same messages, so `lost` is the maximum of these sums.
     lost_before: BTreeMap<Id, u64>,
     losses: Losses,
 }
@@ -135,6 +136,7 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
             polled.extend(relay.poll()?.into_iter().map(|progress| (*reader, progress)));
             self.lost = self.lost.max(lost_before + relay.lost());
         }
+        // Create or update the state of each publisher, and record a join point for each newly matched subscription.
         for &(reader, progress) in &polled {
             let new = |qos| T::new(LocalPublisher { progress, qos, join_points: JoinPoints::new() });
             let relay = &self.relays[&reader];

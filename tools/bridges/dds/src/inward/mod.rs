@@ -1,4 +1,4 @@
-//! Forwards topics from DDS to the domain.
+//! Forwards topics from DDS to the domain. A *writer* or *reader* here is always one of DDS.
 //!
 //! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its proxy. The
 //! threads of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so
@@ -101,7 +101,8 @@ impl Inward {
         self.topics.entry(name.to_owned()).or_insert_with(new).clone()
     }
 
-    /// `topic` is the name in the domain, and `endpoint` has the name on DDS.
+    /// Creates the mirror of the subscription `gid`: a passive one if it is latched and can share another mirror and a
+    /// large history. `topic` is the name in the domain, and `endpoint` has the name on DDS.
     pub(crate) fn add_reader(
         &mut self,
         now: Time,
@@ -175,7 +176,8 @@ impl Inward {
         self.add_history_reader(topic, &node, &subscription, writer);
     }
 
-    /// Removes the history reader unless a forwarded writer and a volatile subscription of its own node need it.
+    /// Removes the history reader if no writer is forwarded any more, or if its node has no volatile subscription of
+    /// the topic left. In the second case, the node of another volatile subscription gets the history reader.
     fn review_history_reader(&mut self, topic: &str) {
         let Some(history_reader) = self.mirrors.get(&history_reader_id(topic)) else { return };
         let writer = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
@@ -306,7 +308,8 @@ impl Inward {
             let has_lease = |SubscriptionMirror { local, .. }: &&SubscriptionMirror| {
                 local.name == *name && span(local.qos.lease).is_some() && qos_compatible(&qos, &local.qos).is_ok()
             };
-            // Without a reader that has a lease, Fast DDS reports only whether the writer exists.
+            // Ask the matching reader with the shortest lease how many of its writers are alive. Without a reader that
+            // has a lease, Fast DDS reports only whether the writer exists, which is enough for AUTOMATIC liveliness.
             let shortest_lease = self.mirrors.values().filter(has_lease).min_by_key(|mirror| mirror.local.qos.lease);
             let counts = shortest_lease.map(|mirror| mirror.reader.writer_liveliness());
             let mut topic = topic.lock();
@@ -318,6 +321,7 @@ impl Inward {
                 // more.
                 proxy.local.assert_liveliness(lease / 2);
             } else if counts.is_some_and(|counts| counts.alive > 0) {
+                // Only some writers are alive, and Fast DDS does not report which.
                 proxy.report(now, Warning::SharedLiveliness);
             } else if counts.is_none() && !proxy.primary_readers.is_empty() {
                 // Some reader supplies this proxy with messages, but none has a lease.

@@ -1,9 +1,13 @@
 //! Decides which copies of a DDS writer's messages are published in the domain.
 //!
-//! Each local subscription has its own DDS reader, so a message arrives once for each subscription. A subscription skips
-//! each message whose number is not above the last one that it has taken. So a new message is published only from a
-//! primary reader: one that skips no message which another reader will still get. An old message is published again for
-//! a late joiner, or as *live* (for volatile subscriptions too) if it was published only as history before.
+//! Each local subscription has its own DDS reader, so the bridge receives one *copy* of a message for each
+//! subscription. All copies have the writer's sequence number. They go into one proxy, and a subscription skips each
+//! message whose number is not above the last one that it has taken. If a fast reader's message 7 were published before
+//! a slow reader's message 6, subscriptions would skip 6. So a new message is published only from a *primary* reader:
+//! one that skips no message which another reader will still get.
+//!
+//! A message is published either as *live*, for all subscriptions, or as history, only for latched ones. It is
+//! published again for a late joiner, or as live if it was published only as history before.
 
 use shoal_rmw::{Durability, Gid, Qos, Reliability};
 use std::collections::HashMap;
@@ -29,11 +33,12 @@ pub(super) struct AcceptedCopy {
 
 #[derive(Default)]
 pub(super) struct PrimaryReaders {
+    /// The volatile primary reader. `latched` has the latched primary readers.
     volatile: Option<Gid>,
     /// The previous volatile primary reader. It stays primary until the new one has received its first message.
     former: Option<Gid>,
     latched: Vec<Gid>,
-    /// After a gap, the volatile primary reader's copies are dropped, because a reliable latched reader fills the gap.
+    /// A reliable latched reader fills gaps. So a volatile copy that would leave a gap after `last` is dropped.
     is_volatile_lossy: bool,
     /// The first message that was dropped for that reason. From it on, the latched readers' copies count as live.
     live_from: Option<u64>,
@@ -104,7 +109,8 @@ impl PrimaryReaders {
         self.volatile.is_some()
     }
 
-    /// Whether a newer message was published before this one of a late joiner's history. The joiner then skips this one.
+    /// Whether `sequence` is in a late joiner's history, and a newer message has been published since it joined. The
+    /// joiner then skips `sequence`.
     pub(super) fn is_overtaken(&self, reader: Gid, sequence: u64) -> bool {
         self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before && *before < self.last)
     }
@@ -151,6 +157,8 @@ impl PrimaryReaders {
             self.live_from.get_or_insert(sequence);
             return None;
         }
+        // Publish the copy if a primary reader brings a new message. Also publish an old message again if the volatile
+        // subscriptions have not had it as live, or if it belongs to this late joiner's history.
         let is_new = (is_volatile || self.latched.contains(&reader)) && sequence > self.last;
         let is_repeated = if is_volatile {
             sequence > self.last_live

@@ -1,4 +1,5 @@
-//! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
+//! The DDS writers (mirrors) of local publishers that have left. Such a writer stays until its readers have
+//! acknowledged its last messages. The bridge warns if it drops a writer whose messages may not have arrived.
 //!
 //! If a new publisher with the same QoS continues the old publisher's journal in that time, it reuses the writer, so no
 //! reader gets a message twice. Where the bridge sees no acknowledgements, it may not notice that a reader has left
@@ -58,7 +59,7 @@ struct Entry {
     awaited: Vec<Guid>,
     /// The bridge cannot see the acknowledgements of some reader.
     has_unseen_reader: bool,
-    /// When DDS has last waited for an acknowledgement.
+    /// When Fast DDS last reported a message of the writer as unacknowledged.
     last_waiting: Time,
     losses: Losses,
 }
@@ -153,6 +154,8 @@ impl LingeringWriters {
         }
     }
 
+    /// Warns if a new latched reader may have got the history of an ended publisher. The bridge guesses that from the
+    /// timing: a reader has recently matched or left such a writer, and a latched reader has just got its proxy.
     fn report_late_reader(&mut self, now: Time, topic: &str) {
         for entry in self.entries.iter().filter(|it| it.position.is_none() && is_latched(&it.mirror.endpoint)) {
             let matched = entry.mirror.writer.lock().last_match();
@@ -181,6 +184,7 @@ impl LingeringWriters {
     pub(super) fn expire(&mut self, now: Time, state: &TopicState) {
         let topic = &state.topic;
         self.report_late_reader(now, topic);
+        // The entries are oldest first, so the first `surplus` of them exceed the limit.
         let mut surplus = self.entries.len().saturating_sub(MAX_WRITERS);
         let mut has_given_up = false;
         self.entries.retain_mut(|entry| {

@@ -1,4 +1,4 @@
-//! The datagrams on their way to one host.
+//! A *path* queues the DDS datagrams on their way to one host. It has one queue, a *flow*, for each DDS writer.
 //!
 //! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
 //! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally by
@@ -91,7 +91,7 @@ pub(super) struct Path<S> {
     pub(super) socket: S,
     /// By their writers. A flow ends with its last datagram.
     pub(super) flows: BTreeMap<Guid, Flow>,
-    /// The virtual time of the flow that has sent last.
+    /// The `virtual_time` of the flow that has sent last. A new flow starts there, so it gets no credit for idle time.
     virtual_time: u64,
     /// How many bytes the link has recently carried in [`WINDOW_TIME`].
     window: usize,
@@ -183,6 +183,7 @@ impl<S: Socket> Path<S> {
         let is_stalled = now - self.last_progress > STALL_TIMEOUT;
         self.is_socket_full = false;
         while is_stalled || self.has_room(load) {
+            // Fair queuing: choose the flow that will have sent the fewest bytes after its next datagram.
             let finish_time =
                 |flow: &Flow| flow.virtual_time + flow.next().map_or(0, |next| next.datagram.len() as u64);
             let Some((&writer, flow)) = self.flows.iter_mut().min_by_key(|(_, flow)| finish_time(flow)) else { break };
@@ -208,11 +209,13 @@ impl<S: Socket> Path<S> {
         if carried > 0 || unsent == 0 {
             self.last_progress = now;
         }
+        // The old value fades by the elapsed part of `WINDOW_TIME`. `carried` is scaled down if more time has passed.
         let windows = (now - filled_at).div_duration_f64(WINDOW_TIME);
         self.window = (self.window as f64 * (1.0 - windows).max(0.0) + carried as f64 / windows.max(1.0)) as usize;
         if self.window >= MAX_DATAGRAM {
             self.slow_until = now;
         } else if unsent > 0 && load.capacity.is_none() {
+            // A `capacity` would mean a receiver on this computer, whose backlog shows nothing about a link.
             self.slow_until = now + SLOW_TIME;
         }
     }
@@ -253,6 +256,7 @@ pub(super) struct Flow {
     queue: VecDeque<Queued>,
     /// The messages and fragments in `queue`, for finding duplicates.
     parts: HashSet<(u16, Part)>,
+    /// The messages of which nothing was sent yet, oldest first. Only these can be skipped.
     waiting: VecDeque<Waiting>,
     /// When `waiting` was last empty.
     waiting_since: Time,

@@ -55,7 +55,7 @@ pub(super) struct Inspection {
     pub(super) has_token: bool,
 }
 
-/// A message that may pass.
+/// The verdict that a message may pass. `is_feed`: its key is a bridge's address, to which frames of feeds are sent.
 #[derive(Clone, Copy)]
 struct Admitted {
     is_feed: bool,
@@ -169,6 +169,7 @@ impl Inspector {
             message.handling = Handling::Dropped;
         }
 
+        // Pass the fragment on, or hold it until the last fragment allows a check of the whole message.
         let first_loss = Loss::of_whole(message.head.as_ref().is_some_and(|head| head.is_droppable));
         let packet = |batch, is_first, Admitted { is_feed }| {
             let loss = if is_first { first_loss } else { Loss::WithFirstFragment };
@@ -190,6 +191,7 @@ impl Inspector {
             Handling::Dropped => {}
         }
 
+        // Keep the state for the next fragment. If the message ends here and is refused, a substitute may pass instead.
         let has_ended = !fragment.more || fragment.ext_drop.is_some();
         let has_passed = out.packets.len() > packets_before;
         if !has_ended {

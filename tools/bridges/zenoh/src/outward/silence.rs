@@ -1,9 +1,11 @@
-//! Finds the sites that have stopped answering, long before their links time out, and notices when they answer again.
+//! Finds the remote computers (sites) that have stopped answering, long before their links time out, and notices when
+//! they answer again. A *receipt* is a site's acknowledgement of a feed's frames.
 //!
 //! A missing receipt proves nothing, because a long message may be on its way. So the site first gets an urgent probe
 //! over TCP, and then probes over UDP while that is unanswered. TCP backs off exponentially during a dropout, so
 //! datagrams get through first, and the feeds then use UDP until TCP has caught up. The probes go from end to end, so
-//! they detect a dropout on any link of the path.
+//! they detect a dropout on any link of the path. A probe is a frame for the dummy feed `TCP_PROBE` or `UDP_PROBE`. Its
+//! field `round` carries the probe's ID, which the answer repeats.
 
 use crate::format::frame::{Id, Site, TCP_PROBE, UDP_PROBE};
 use shoal_bridge_core::time::Time;
@@ -42,9 +44,9 @@ struct Probing {
     next: Time,
     /// The time between two probes. It is at least a round trip, so that they do not fill a slow link.
     pause: Duration,
-    /// The number of the first UDP probe, which differs from the numbers used before.
+    /// The ID of this probing's first UDP probe, which differs from the IDs used before. The IDs count up from there.
     first: u32,
-    /// How many of those probes were sent, and which one was answered last.
+    /// How many UDP probes were sent, and which of them was answered last, counted from 1.
     sent: u32,
     answered: u32,
     fallback: UdpFallback,
@@ -62,9 +64,9 @@ pub(crate) struct SilenceDetector {
 }
 
 impl SilenceDetector {
-    /// Records a frame from a site. `answer` has its feed and round only if its type answers a probe, because the
-    /// site's own probes use the same IDs. If the feeds have waited for this answer, returns which of them must use
-    /// UDP.
+    /// Records a frame from a site. `answer` is the frame's feed and round, but only if the frame has the type of an
+    /// answer: the site's own probes use the same IDs. Returns which feeds must use UDP from now on. `None`: the feeds
+    /// have not waited for this frame.
     pub(crate) fn on_frame(&mut self, now: Time, from: Site, answer: Option<(Id, u32)>) -> Option<UdpFallback> {
         let probing = self.probed.get_mut(&from)?;
         probing.last_frame = now;
@@ -98,7 +100,7 @@ impl SilenceDetector {
         !self.probed.is_empty() || !self.answered.is_empty()
     }
 
-    /// Sends the probes that are due, each with its feed and round. Returns the silent sites.
+    /// Sends the probes that are due. `awaited` has the sites that owe an answer. Returns the silent sites.
     pub(crate) fn poll(
         &mut self,
         now: Time,

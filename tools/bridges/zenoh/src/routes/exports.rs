@@ -1,7 +1,8 @@
 //! The domain's nodes and endpoints, as the network sees them.
 //!
 //! Each node and endpoint is announced with a Zenoh liveliness token. The tokens are derived from the identities in the
-//! domain, so two bridges of one domain declare the same tokens.
+//! domain, so two bridges of one domain declare the same tokens. An endpoint has two GIDs: its own in the domain, and
+//! one on the network, which is computed from its token. The *rules* are the user's `--allow` and `--deny` options.
 
 use super::tokens::{self, session_name};
 use crate::format::frame::{self, Site};
@@ -51,13 +52,14 @@ fn split_gid(gid: &Gid) -> (u64, u32) {
 #[derive(Default)]
 pub(crate) struct Exports {
     site: Site,
-    /// The declared tokens, keyed by the GIDs of their entities in the domain.
+    /// The Zenoh key and the declared token of each entity, by its GID in the domain. `None`: the declaration failed.
     announced: HashMap<Gid, (String, Option<LivelinessToken>)>,
     /// By their GIDs in the domain.
     departed: HashMap<Gid, DepartedClient>,
     /// The GIDs of all entities in the domain, including those that the rules hide.
     known: HashSet<Gid>,
     view: View,
+    /// The type hashes of the local endpoints. They are recorded only with `has_humble_peer`.
     hashes: TypeHashes,
     /// The network has endpoints without type hashes, so each topic and service also gets a key without a hash.
     pub(crate) has_humble_peer: bool,
@@ -206,8 +208,8 @@ impl Exports {
         }
     }
 
-    /// Whether the endpoint left before the bridge saw it in the graph, and its messages may still be forwarded: no
-    /// rule depends on its node, which is unknown. `topic` is a publisher's topic, as it is named on the network.
+    /// Whether the endpoint left before the bridge saw it in the graph, and its messages may still be forwarded. Its
+    /// node is unknown then, so no rule may depend on the node. `topic` is a publisher's topic name on the network.
     fn is_unseen_but_allowed(&self, gid: &Gid, topic: Option<&str>) -> bool {
         let (rules, topic) = (&self.view.rules, topic.and_then(|topic| self.view.to_domain(Kind::Publisher, topic)));
         !topic.map_or(rules.are_about_nodes(), |topic| rules.depend_on_node(&topic)) && !self.knows(gid)
