@@ -84,6 +84,7 @@ fn publish_lent(
         Some(body) => sender.publish_buffer(lent, body, &traced),
         None => sender.publish(&Traced(typed, traced)),
     };
+    // Unless the user keeps the array, take it out of the message once it is sent, or once its loan has ended.
     if sent.is_ok() && loan.is_kept() {
         loan.mark_sent();
     } else if sent.is_ok() || !sender.is_on_loan(lent) {

@@ -1,7 +1,8 @@
 //! Frees the memory in the files of a context that has left or died.
 //!
 //! Unlinking a file frees nothing while a sleeping or stopped reader still maps it. So the pages are released first,
-//! except those that a hazard protects. If readers still want some samples, the files stay and only single blocks go.
+//! except those that a hazard protects. If readers still want some samples, the files stay and only single blocks are
+//! freed. These are the *offers*: large blocks that their owner lets any process (the *evictor*) free.
 //!
 //! If evicting the unread samples of live publishers would not make enough room, an evictor also empties the ended
 //! processes that have over 64 KiB of files. It skips a process whose CLOSED slots include a service or a reliable
@@ -93,6 +94,7 @@ impl<'a> ContextFiles<'a> {
         };
         let prefix = self.prefix();
         let segment = |name: &str| name.strip_prefix(&prefix)?.parse::<u16>().ok();
+        // A segment with a held message cannot be emptied as a whole, so free the other large blocks one by one.
         if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, self.ctx))) {
             self.evict_offers(&[]);
         }

@@ -1,7 +1,9 @@
-//! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
+//! Decides whether a closed data writer (deleted, or with a dead process) must keep its samples for slower readers.
 //!
-//! It must while a matched, live reader has its unread mark and has room in its history for one of the samples, or
-//! while a follower has yet to subscribe. If it is dropped anyway, this file also reports the loss to those readers.
+//! For example, a node publishes once and exits before the subscription has taken the message. The samples must stay
+//! while a matched, live reader has the writer's unread mark and room in its history for one of them. They must also
+//! stay while a follower has yet to subscribe. If the writer is dropped anyway, this file reports the loss to those
+//! readers. Functions identify a writer by its slot's `index` and directory `word`, which has its state and topic.
 
 use crate::graph::end_state::has_ended;
 use crate::graph::entity::{Kind, SlotId};
@@ -61,6 +63,7 @@ impl<'a> Lingering<'a> {
         self.for_each_wanting_reader(index, word, f);
     }
 
+    /// Calls `f` for each reader that is behind this data writer, and whose history has room for one of its samples.
     fn for_each_wanting_reader(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
         let Some(hot) = self.graph.map.hot(index) else { return };
         let kind = if word.kind() == Some(Kind::Publisher) { SampleKind::Messages } else { SampleKind::Calls };
@@ -77,6 +80,7 @@ impl<'a> Lingering<'a> {
             let endings = if facts.reads_streams && has_ended(word, hot) { MAX_KEPT_ENDINGS } else { 0 };
             let requests_timing = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
             let newer = if requests_timing { *newer_with_same_timing } else { *newer_with_any_timing };
+            // `wanted` is how many samples are kept for this reader. A reader of streams also wants the ending.
             if retention(&writer, &facts).wanted().max(endings) > newer as u64 {
                 f(reader);
             }
@@ -207,6 +211,7 @@ fn wants_endings(reader: &HotCell) -> bool {
     ReaderFacts::of(reader.qos(), 0).reads_streams
 }
 
+/// Stores when a data writer sent its newest sample. That time decides which of two closed data writers is newer.
 #[inline]
 pub(crate) fn store_sent(word: &AtomicU64, sent_at: u64) {
     // ORDERING(registry.ended): before the Release that makes the slot CLOSED; pairs with `load_sent`.

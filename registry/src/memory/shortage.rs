@@ -1,4 +1,5 @@
-//! What contexts signal to each other when shared memory is short, and what an evictor needs to know of the others.
+//! What contexts signal to each other when shared memory is short, and what an *evictor* needs to know: a context that
+//! makes room by freeing the blocks that other contexts have offered.
 //!
 //! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
 //! one more message.
@@ -55,7 +56,7 @@ impl<'a> Shortage<'a> {
         taken.filter_map(move |index| Some((index, self.registry.map.context(usize::from(index))?.id())))
     }
 
-    /// The number by which this context claims offers.
+    /// This context's ID as an evictor. It is stored in an offer to claim that block for eviction.
     pub fn evictor(self) -> u32 {
         evictor_of(self.registry.index, self.registry.id)
     }
@@ -77,7 +78,8 @@ impl<'a> Shortage<'a> {
         self.registry.lock.is_held_by_another(REAPERS_BYTE).unwrap_or(false)
     }
 
-    /// What a publisher has passed to [`limit_history`](crate::OwnSlot::limit_history), if anything.
+    /// The most samples that a publisher keeps for late joiners, if it has called
+    /// [`limit_history`](crate::OwnSlot::limit_history).
     pub fn history_limit(self, s: SlotId) -> Option<u32> {
         let is_limited = self.registry.map.hot(s.index)?.qos().0 & LIMITED != 0;
         let word = self.registry.map.history(s.index)?;

@@ -3,7 +3,7 @@
 //! A removed file cannot get its name back, but the survivors still have it open. So a newcomer gets `lock` and
 //! `registry` from a survivor: from its [keeper](crate::removed_files::fd_server) in a group's domain, and otherwise
 //! through `/proc`. That helps only while the domain's directory exists, because no process can create a file in a
-//! removed directory.
+//! removed directory. A member's *beacon* is a lock outside that directory, so it shows that survivors exist.
 
 use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LOCK, PRESENCE, REGISTRY_LEN};
 use crate::removed_files::beacon;

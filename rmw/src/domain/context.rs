@@ -122,8 +122,8 @@ impl Context {
         } else {
             registry.start_keeper();
             // If this context has created the domain, the files of running nodes may have been removed or hidden. Nodes
-            // of older releases hold no beacon, so only a search of `/proc` finds them. Search only if another sign of
-            // such nodes exists.
+            // of older releases hold no lock outside those files (a beacon), so only a search of `/proc` finds them.
+            // Search only if another sign of such nodes exists.
             let may_have_survivors = || {
                 other_shm::has_or_had_own_shm(&join.root, options.domain_id as u64) || is_chosen_mount_point(&join.root)
             };
@@ -330,7 +330,7 @@ impl Context {
         self.registry().dir()
     }
 
-    /// Writes or replaces a note. `name` must consist of letters.
+    /// Writes or replaces a note, a small file in which this context publishes data. `name` must consist of letters.
     ///
     /// # Errors
     /// An I/O error, usually because shared memory is full.

@@ -58,6 +58,7 @@ impl Publisher {
             data_writer.begin_journal(&options)?;
         }
         context.registry().slots().publish(registered.slot);
+        // The publisher is in the graph now. Keep its first samples until running recorders have subscribed.
         data_writer.expect_followers(topic);
         let events = Events::of_publisher(topic, &data_writer);
         let loanable = Loanable::of(&ty);
@@ -190,6 +191,7 @@ impl Publisher {
     #[inline(always)]
     pub(super) fn send_with(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
         let context = self.data_writer.context();
+        // Check the domain's files if another process has found that they were removed.
         context.registry().file_check().check_alert();
         // When it is dropped, this guard runs the callbacks of readers in the same context.
         let _calls = CallbackGuard(context);

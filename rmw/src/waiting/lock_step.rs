@@ -1,5 +1,6 @@
-//! A wait during a lock-step run, in which one thread of the domain works at a time. The wait goes through the
-//! context's gate, which holds the thread until its turn, and reports only what the gate allows.
+//! A wait during a lock-step run, in which a player (the process that replays a bag) lets one thread work at a time.
+//! The thread sleeps in its context's *gate* until it is chosen. The gate then passes a `Scope`, which names at most
+//! one endpoint. The wait reports no other endpoint, even if more are ready.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -86,6 +87,7 @@ impl GatedWait<'_> {
         item.context_registry().is_some_and(|own| Arc::ptr_eq(own, self.context.registry())).then_some(slot)
     }
 
+    /// An endpoint is reported only if the turn is for it. Other items always are, except graph changes between turns.
     fn may_report(&self, item: &Waitable<'_>, scope: Scope) -> bool {
         match self.endpoint(item) {
             Some(slot) => scope == Scope::Turn(Some(slot)),

@@ -1,5 +1,9 @@
-//! The reader of a [`Relay`](crate::tools::Relay), which represents a subscription on another computer. It reads
-//! samples without taking them, and its user confirms how far the subscription there has taken them.
+//! The reader of a [`Relay`](crate::tools::Relay), which represents a subscription on another computer. Its user, a
+//! bridge, polls for new samples, peeks at them, and confirms how far the remote subscription has taken them.
+//!
+//! A `Source` is the reader's state for one publisher. Its sequence numbers continue those of a journal, so they are
+//! the ring's numbers plus `base` (0 without a journal); `in_ring` converts them back. A keyed publisher also has a
+//! *key table* with the newest samples of each key. The key index lists that table by the ring's numbers.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -201,6 +205,8 @@ impl RelayReader {
             let (mut classes, mut gone) = (queue.sources.take_marks(), Vec::new());
             let now = Some(queue.sources.setup.writers_generation());
             let has_topic_changed = std::mem::replace(&mut self.polled, now) != now;
+            // Normally only the marked publishers are reported. If the topic's publishers have changed, report all, and
+            // also those that the scan of the registry no longer finds (`gone`).
             if has_topic_changed || queue.sources.generation != now {
                 classes = ALL_CLASSES;
                 queue.sources.count_dropped();
@@ -320,6 +326,7 @@ impl RelayReader {
                 return Ok(Replaced { last: after, dropped: 0 });
             };
             samples.update_key_index(sources, source)?;
+            // `next` is the ring's number of the first sample after `after` that is not known to be replaced.
             let next = samples.key_index(source).map_or(0, |index| {
                 let mut listed =
                     index.after(source.in_ring(after)).take_while(|(number, _)| *number <= index.complete());

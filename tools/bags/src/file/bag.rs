@@ -1,7 +1,8 @@
 //! Writes a bag: a folder with one or more MCAP files and `metadata.yaml` (the bag's *description*).
 //!
-//! One file is open at a time. Beginning a file removes the oldest ones, if [`ClosedFiles`] has limits.
-//! `custom_data` is rosbag2's map of free-form entries. It is stored in the description, and again in each file.
+//! One file is open at a time. Beginning a file removes the oldest ones, if [`ClosedFiles`] has limits. `custom_data`
+//! is rosbag2's map of free-form entries. It is stored in the description, and again in each file. Both are costly to
+//! write, so routine updates of `metadata.yaml` and of a file's `custom_data` wait for enough new messages.
 
 use super::chunk::Chunk;
 use super::closed::{Closed, ClosedFiles};
@@ -27,7 +28,7 @@ pub(crate) const RECORDING: &str = "recording";
 /// An always-complete file rewrites its summary for each new `custom_data`. This spacing keeps that cost small.
 const MIN_BYTES_BETWEEN_CUSTOM_DATA: u64 = 1 << 20;
 
-/// `metadata.yaml` is rewritten once the new messages have as many bytes as that file has beyond this size.
+/// A routine rewrite of `metadata.yaml` waits until the new bytes of the bag plus this many reach that file's size.
 const SMALL_DESCRIPTION: u64 = 16 << 10;
 
 #[derive(Default)]
@@ -52,12 +53,14 @@ pub(crate) struct BagWriter {
     /// The size of `metadata.yaml`, and the bytes of the files and chunks that it does not count yet.
     description_size: u64,
     undescribed_bytes: u64,
+    /// `metadata.yaml` does not list the newest files yet.
     has_unlisted_files: bool,
     /// The channel IDs of the topics that have not had a message yet.
     new_channels: BTreeSet<u16>,
     /// A flush has promised that the bag survives a power cut, so later file replacements must sync first.
     is_durable: bool,
     open: Option<McapWriter>,
+    /// The depth of each latched channel of the open file. It is stored when the file is closed.
     histories: Histories,
     /// The entries of `custom_data` in `metadata.yaml`.
     custom_data: Vec<(String, String)>,
@@ -205,6 +208,7 @@ impl BagWriter {
         replace(&folder.join("metadata.yaml"), text.as_bytes(), false)
     }
 
+    /// The bag's metadata with these topics and files. With empty lists, it is the record that each MCAP file embeds.
     fn described<'a>(&'a self, topics: &'a [(Topic, u64)], files: &'a [(String, Written)]) -> Description<'a> {
         Description { topics, files, distribution: &self.distribution, custom_data: &self.custom_data }
     }

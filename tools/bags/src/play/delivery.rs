@@ -18,6 +18,7 @@ pub(super) struct EarlierLosses(HashMap<Gid, u64>);
 /// The state of one subscription, summed over all of the player's publishers that it matches.
 #[derive(Default)]
 struct Reader {
+    /// How many messages these publishers have dropped because shared memory was short.
     dropped: u64,
     is_behind: bool,
 }
@@ -30,18 +31,18 @@ impl EarlierLosses {
         ))
     }
 
-    /// The matched reliable subscriptions that have lost messages of `offers`, or have not taken all of them yet.
-    pub(super) fn undelivered(&self, context: &Context, offers: &[Option<PlayedTopic>]) -> Result<Vec<Undelivered>> {
+    /// The matched reliable subscriptions that have lost messages of the `played` topics, or have not taken all yet.
+    pub(super) fn undelivered(&self, context: &Context, played: &[Option<PlayedTopic>]) -> Result<Vec<Undelivered>> {
         let until = Instant::now() + GRACE_PERIOD;
-        for offer in offers.iter().flatten() {
-            offer.wait_for_acked(Some(until), &|| false)?;
+        for topic in played.iter().flatten() {
+            topic.wait_for_acked(Some(until), &|| false)?;
         }
         let entries = graph::entries(context)?;
         let by_gid: HashMap<_, _> = entries.iter().map(|entry| (entry.gid, entry)).collect();
         let mut found = Vec::new();
-        for offer in offers.iter().flatten() {
+        for topic in played.iter().flatten() {
             let mut readers = BTreeMap::<_, Reader>::new();
-            for publisher in &offer.publishers {
+            for publisher in &topic.publishers {
                 let dropped = by_gid.get(&publisher.gid()).map_or(0, |own| counts::dropped_by(context, own));
                 for lag in publisher.stream().lag()?.into_iter().filter(|lag| lag.reliable) {
                     let reader = readers.entry(lag.gid.0).or_default();
@@ -65,13 +66,13 @@ impl EarlierLosses {
                     let node = entries.iter().find(|node| Some(node.slot) == subscription.node);
                     let node = node.map(|node| node.full_name());
                     found.push(Undelivered {
-                        topic: offer.name.clone(),
+                        topic: topic.name.clone(),
                         node: node.unwrap_or_default(),
                         lost,
                         possibly_lost: may_lose.saturating_sub(lost),
                         is_behind,
                         is_memory_short: dropped > 0,
-                        topic_bytes: offer.bytes,
+                        topic_bytes: topic.bytes,
                     });
                 }
             }
@@ -81,7 +82,7 @@ impl EarlierLosses {
 }
 
 /// A warning for each node that received nothing on a played topic, because it subscribes with another type or version.
-pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Result<BTreeSet<String>> {
+pub(super) fn unmatched(context: &Context, played: &[Option<PlayedTopic>]) -> Result<BTreeSet<String>> {
     // Each search by name reads the whole graph, so first narrow the topics down to those with an unmatched type.
     let entries = graph::entries(context)?;
     let of_kind = |kind| {
@@ -91,10 +92,10 @@ pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Re
     let (subscribed, published) = (of_kind(Kind::Subscription), of_kind(Kind::Publisher));
     let doubtful: BTreeSet<_> = subscribed.difference(&published).map(|(name, ..)| *name).collect();
     let mut warnings = BTreeSet::new();
-    for offer in offers.iter().flatten().filter(|offer| offer.bytes > 0 && doubtful.contains(&offer.name)) {
-        let name = &offer.name;
+    for topic in played.iter().flatten().filter(|topic| topic.bytes > 0 && doubtful.contains(&topic.name)) {
+        let name = &topic.name;
         let publishers = graph::endpoints(context, Kind::Publisher, name)?;
-        let Some(own) = publishers.iter().find(|found| offer.publishers.iter().any(|own| own.gid() == found.gid))
+        let Some(own) = publishers.iter().find(|found| topic.publishers.iter().any(|own| own.gid() == found.gid))
         else {
             continue;
         };
@@ -106,6 +107,7 @@ pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Re
                 continue;
             }
             let stored = &own.type_name;
+            // The advice to source a workspace is left out if the player already has the subscription's version.
             let reason = if wanted != stored {
                 format!("it takes {wanted}, and the bag has {stored}. If that is an old name, edit metadata.yaml")
             } else if installed::hash(wanted) == Some(subscription.type_hash) {

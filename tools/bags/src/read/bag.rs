@@ -69,6 +69,7 @@ impl Bag {
         listed.retain(|file| known.insert(file.clone()));
         // A repair removes an empty file from the list, and leaves it in the folder.
         let mut unlisted: Vec<_> = there.iter().filter(|file| !known.contains(*file) && !is_empty(file)).collect();
+        // Correct the list: first for renamed files, and then for later files that the recorder did not get to list.
         for (old, new) in renamed_files(path, &metadata, &unlisted) {
             let text = format!("{} is read in place of {}, which is missing", new.display(), old.display());
             bag.deviations.push(format!("{text}; `shoal repair` corrects {name}"));
@@ -94,8 +95,9 @@ impl Bag {
         bag.unlisted = unlisted.into_iter().filter(|file| !later.contains(file)).cloned().collect();
         let is_outdated = !later.is_empty();
         listed.extend(later);
-        // rosbag2 writes `metadata.yaml` only after closing the files, but `shoal record` updates it while recording.
-        // The list is therefore outdated if the last file is open, and is not applied at all while that file grows.
+        // Decide whether the topics and counts of `metadata.yaml` (the listing) apply. rosbag2 writes that file only
+        // after closing the bag, but `shoal record` updates it while recording. So the listing may lack topics if the
+        // last file was left unclosed (`State::Open`), and is not applied at all while that file grows.
         let state = match listed.last() {
             Some(last) if listed.iter().any(|file| is_own(file)) => state_of(last),
             _ => State::Closed,

@@ -66,7 +66,7 @@ impl Topic {
         self.overridden.is_none() && !self.has_edited_profiles
     }
 
-    /// How many of the newest messages before the start are needed, if all share one history. One more than the depth
+    /// How many of the newest messages before the start are needed, if they share one history. One more than the depth
     /// is read, so that the player notices when messages were replaced.
     pub(super) fn needed_before_start(&self) -> u64 {
         match self.keys {
@@ -179,6 +179,7 @@ impl Topics {
                 return None;
             }
         }
+        // The topic is selected and readable. Find its type hash, QoS profiles and key fields.
         let text = |name| channel.metadata.get(name).map_or("", String::as_str);
         let recorded = types::recorded(text("topic_type_hash"));
         let is_defined = |hash: &TypeHash| Some(*hash) == defined || schema.is_some_and(|found| defines(found, hash));
@@ -198,6 +199,7 @@ impl Topics {
         let has_edited_profiles = edit.profiles.is_some();
         let mut topic =
             Topic { name, type_name, hash, profiles, overridden, has_edited_profiles, encoding, schema, keys };
+        // For a topic with several publishers, the bag's `custom_data` may have a further QoS profile.
         for (_, value) in self.custom_data.iter().filter(|(key, _)| *key == custom_data_key && !has_edited_profiles) {
             topic.add_profiles(offer::read(value.text()));
         }
@@ -221,9 +223,9 @@ impl Topics {
         self.lookbacks[topic] > 0
     }
 
-    /// No message of a topic with an earlier log time is needed.
+    /// The earliest log time at which a message of this topic may still be needed.
     pub(super) fn earliest(&self, topic: usize) -> u64 {
-        // A repeated copy may be up to one lifespan later than its original, and only the original shows the age.
+        // A file may repeat a latched message up to one lifespan after the original. Only the original shows its age.
         let lifespans = if self.has_repeats { 2 } else { 1 };
         self.start.saturating_sub(self.lookbacks[topic].saturating_mul(lifespans))
     }
@@ -252,9 +254,11 @@ pub(super) type ReplacedBefore = BTreeMap<usize, u64>;
 #[derive(Default)]
 pub(super) struct FileChannels {
     index: Index,
+    /// The topics as `metadata.yaml` lists them. A user's edits there override the file's channels.
     pub(super) listing: Arc<Listing>,
     /// The type hash computed from each schema, by schema ID and type name.
     hashes: BTreeMap<(u16, String), Option<TypeHash>>,
+    /// By the file's channel ID: the index in `Topics::list`. `None`: the topic is not selected.
     numbers: BTreeMap<u16, Option<usize>>,
     pub(super) replaced_before: ReplacedBefore,
 }
@@ -299,7 +303,7 @@ impl Channels<'_> {
         self.known.numbers.len()
     }
 
-    /// Whether a message of this channel with a log time up to `last` may be selected.
+    /// Whether a message of this channel with a log time up to `last` may be selected. True for an unknown channel.
     pub(super) fn may_want(&self, channel: u16, last: u64) -> bool {
         match self.known.numbers.get(&channel) {
             Some(Some(_)) if last >= self.topics.start => true,

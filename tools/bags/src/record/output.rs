@@ -2,6 +2,9 @@
 //!
 //! In snapshot mode, flushed messages go to a buffer in memory, which is written only on request. A *black box* writes
 //! short files and removes the oldest, so that the bag always covers the last seconds (its *span*).
+//!
+//! Each file begins by repeating the latched messages; the messages after those are *new*. A *round* is one iteration
+//! of the recorder's loop. An *episode* lasts until the clock is set back, and has files of its own.
 
 use super::control::Answer;
 use super::disk::Disk;
@@ -54,7 +57,7 @@ pub(super) struct Output {
     max_file_size: u64,
     /// The size of the open file before its first new message: its header and the repeated latched messages.
     initial_size: u64,
-    /// How many messages of the open file do not count as new: the repeated latched messages, and the split events.
+    /// How many messages of the open file do not count as new: the repeated latched ones, and rosbag2's split events.
     pub(super) idle_messages: u64,
     /// The open file of a black box has messages of a topic that has had no publisher for the whole span.
     pub(super) has_ended_topic: bool,
@@ -112,7 +115,7 @@ impl Output {
         Ok(())
     }
 
-    /// Advances the time by which the closed files age to that of a new message.
+    /// Call this for each new message. Closed files age by the time between messages, so silence expires no file.
     pub(super) fn on_message(&mut self, time: Duration) {
         let newest = self.newest_message.get_or_insert(time);
         self.bag.closed.recorded += time.saturating_sub(*newest);
@@ -197,6 +200,7 @@ impl Output {
         // file open until the new messages outweigh that overhead. Copies of a large map would also displace recent
         // messages.
         let overhead = self.initial_size + self.bag.cost_of_descriptions();
+        // Only a black box has `is_always_complete` set.
         let is_mostly_repeated = self.bag.is_always_complete && overhead > SMALL_OVERHEAD + (size - self.initial_size);
         // Short-lived topics add overhead faster than messages. Without `has_ended_topic`, the file would never end.
         is_at_limit || is_large || (is_old && (!is_mostly_repeated || self.has_ended_topic))
@@ -243,9 +247,9 @@ impl Output {
         self.bag.closed.removed < self.overlapping_file
     }
 
-    /// Writes the buffered messages to a new file for each episode, or to several if the system limits their size.
-    /// `latched_at` gives the messages with which a file begins, for the start of its first segment, or for now if the
-    /// buffer is empty.
+    /// Writes the buffered messages to a new file for each episode, or to several if the system limits their size. A
+    /// segment has the messages of one flush. `latched_at` returns the latched messages with which a file begins: those
+    /// at the start of the file's first segment, or the current ones (argument `None`) if the buffer is empty.
     pub(super) fn write_snapshot(
         &mut self,
         on_event: OnEvent<'_>,

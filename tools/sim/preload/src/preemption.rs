@@ -1,4 +1,6 @@
-//! Counts and reports the hits of [preemption points](crate::protocol::preemption), at which a thread can be held.
+//! Counts the passes (*hits*) through [preemption points](crate::protocol::preemption): code locations at which the
+//! supervisor can *hold* a thread, that is, delay it or run another thread first. The supervisor is asked only about
+//! hits that the seed has drawn at random, or that an option or a replay names (*watched* hits).
 
 use crate::protocol::{directive, preemption, request};
 use crate::supervisor::{ask, page};
@@ -19,7 +21,7 @@ const HITS_PER_YIELD: u32 = 1 << 13;
 #[derive(Clone, Copy)]
 pub struct Directive {
     bits: u64,
-    /// Where a thread of Python is.
+    /// The current frame of a Python thread, for showing its stack.
     frame: Option<python::Frame>,
 }
 
@@ -37,6 +39,7 @@ impl Directive {
         }
         if self.bits & directive::HOLD != 0 {
             let released = release();
+            // The bits below `HOLD` are the time at which the hold ends. With 0, the thread only lets others run first.
             ask(request::HOLD, [(self.bits % directive::HOLD) as usize]);
             resume(released);
         }
@@ -47,13 +50,14 @@ impl Directive {
     }
 }
 
-/// Whether hits are counted now. They are not without fuel, as the thread may be in a signal handler, out of its turn.
+/// Whether hits are counted now. `fuel` counts down until the supervisor may preempt the running thread. At 0 no hit
+/// counts, because the thread may be in a signal handler, out of its turn.
 pub fn are_counted() -> bool {
     page().preemption.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
 }
 
-/// Counts a hit, which has `weight` times the usual chance. In Python, `source` is the address of the file's path, and
-/// the line.
+/// Counts a hit, and returns the supervisor's directive for it. `weight` multiplies the chance that the hit is drawn.
+/// In Python, `source` is the address of the file's path, and the line.
 fn reach(location: u32, weight: u32, source: [usize; 2]) -> Option<Directive> {
     let preemption = &page().preemption;
     let hit = preemption.count(location)?;
@@ -84,7 +88,7 @@ pub fn point() {
     }
 }
 
-/// The same, before the thread creates or removes a file or a folder, or opens a port.
+/// Like `point`, for use before the thread creates or removes a file or a folder, or opens a port.
 pub fn point_before_change() {
     if let Some(directive) = reach_caller(WEIGHT_AFTER_CHECK) {
         directive.execute();

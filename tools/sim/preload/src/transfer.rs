@@ -48,6 +48,7 @@ impl Transfer {
         let mut done = 0;
         loop {
             let rest = length - done;
+            // TCP output goes in portions. `deliver` waits until one has arrived, and then the receivers may read.
             let is_tcp = self.is_output && kind == Kind::Socket && rest > 0 && tcp::is_controlled(self.descriptor);
             let result = self.on(kind, || {
                 if !is_tcp || page().follows_real_time.load(Relaxed) {
@@ -69,7 +70,8 @@ impl Transfer {
         }
     }
 
-    /// Like [`whole`](Self::whole), for a call with several buffers. `all` makes that call, and `one` moves one buffer.
+    /// Like [`whole`](Self::whole), for a call with several buffers, such as `writev`. `all` makes that call if all
+    /// bytes may move at once. Otherwise `one` moves a piece of one buffer, given its address and length.
     ///
     /// # Safety
     /// `parts` must point to `count` `iovec`s, each an address and a length.
@@ -108,6 +110,7 @@ impl Transfer {
                 attempt()
             }
             Kind::File | Kind::Random => attempt(),
+            // A pipe or socket from outside the run: the write may really sleep, while virtual time stands still.
             Kind::Inherited if self.is_output => outside(attempt),
             _ => {
                 kind.report_use(self.descriptor);
@@ -120,6 +123,7 @@ impl Transfer {
         self.may_wait && control(self.descriptor, F_GETFL, 0) & O_NONBLOCK == 0
     }
 
+    /// Calls `attempt` so that it cannot sleep. If the call is blocking, waits in virtual time after each `EAGAIN`.
     fn without_sleeping(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
         let is_blocking = self.is_blocking();
         let timeout = if kind == Kind::Socket && is_blocking { self.socket_timeout() } else { self.timeout };
@@ -140,13 +144,14 @@ impl Transfer {
                 result
             }
         });
+        // The call may have made another descriptor ready, so let the threads that wait for I/O try again.
         if result >= 0 {
             report_io();
         }
         if result > 0 && self.is_output && kind.is_terminal() {
             terminals::after_write(self.descriptor, kind);
         }
-        // No hold here after a send: the caller first has to report the socket's port, before the peer can run.
+        // No preemption point after a send: the caller first has to report the socket's port, before the peer can run.
         if result > 0 && !(kind == Kind::Socket && self.is_output) {
             preemption::point();
         }

@@ -1,10 +1,11 @@
 //! `--shrink`: reduces a failing seed to the fewest *holds* (injected switches and delays) that fail in the same way.
 //!
-//! A seed's run is the undisturbed run (seed 0) with a list of holds, so a replay of that list is the same run. Each
-//! hold is named by its process, its operation or preemption point, and a count. Most names stay valid when other holds
-//! are removed. `search` removes them while the [symptom](crate::symptom) remains, and `simplify` turns the rest into
-//! options that a user can keep. A last run shows the stacks for `sources`, and `order` compares its operations with
-//! those of the undisturbed run.
+//! A seed's run is the *undisturbed* run, which has no holds, with a list of holds added. So a replay of that list is
+//! the same run. Each hold is named by its process, its operation or preemption point, and a count. Most names stay
+//! valid when other holds are removed. A *trial* is one run, and the *goal* is the [symptom](crate::symptom) that a
+//! trial has to show. `search` removes holds while the symptom remains, and `simplify` turns the rest into options that
+//! a user can keep. A last run records the stacks, in which `sources` finds the source lines. `order` compares the
+//! operations with those of the undisturbed run.
 
 mod order;
 mod reduce;
@@ -46,6 +47,7 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
     let (text, mut trial) = report(&mut trials, failure, undisturbed)?;
     let waits = if hangs(&trial) { sources::describe_hang(&stacks(&mut trials, &trial)?) } else { String::new() };
     let command_line = trial.command_line(runner.options, &[]);
+    // Check that the suggested command line fails in the same way. If not, `again` is a report of the differences.
     let again = repeat::alone(runner, &command_line, &mut trial, &trials.baseline, start)?;
     trials.check_interrupts()?;
     let text = again.map_or_else(std::convert::identity, |mut again| {
@@ -80,6 +82,7 @@ fn report(trials: &mut Trials, failure: Trial, undisturbed: Trial) -> Result<(St
 
 /// For a command that also fails without any hold. It may still be a race, so find the holds that make it pass.
 fn report_undisturbed(trials: &mut Trials, undisturbed: Trial) -> Result<(String, Trial), Error> {
+    // The undisturbed run still had the seed's random numbers. Try without those, too.
     let Some(failure) = trials.fails(Plan { random_seed: 0, ..trials.base.clone() })? else {
         let text = "fails without any delay, because of its random numbers or its order of objects in sets and maps";
         return Ok((text.into(), undisturbed));
@@ -87,6 +90,7 @@ fn report_undisturbed(trials: &mut Trials, undisturbed: Trial) -> Result<(String
     let text = "fails without any delay, also without the seed";
     let Some(passing) = trials.find_passing_seed()? else { return Ok((text.into(), failure)) };
     let undisturbed = trials.run_undisturbed(passing.plan.seed)?;
+    // From here on the goal is to pass, so the same search finds the fewest holds that make the command pass.
     trials.set_goal(&passing)?;
     let replay =
         if trials.matches_goal(&undisturbed) { None } else { search::fewest_holds(trials, &passing.holds()?)? };

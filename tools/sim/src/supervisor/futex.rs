@@ -1,4 +1,6 @@
-//! Emulates the futex system calls. The scheduler keeps the waiters, and the words stay in the processes' memory.
+//! Emulates the futex system calls. The scheduler keeps the waiters, and the words stay in the processes' memory. With
+//! `Step::Resume`, the calling thread continues at once. With `Step::Park`, its turn ends, and it gets the answer in
+//! its next turn, unless a futex wakes it.
 
 use super::members::FutexWait;
 use super::world::{value, Served, Step, World};
@@ -24,6 +26,7 @@ pub fn deadline(world: &World, id: ThreadId, address: u64, clock: Option<i32>) -
     Ok(clock.map_or(world.now().saturating_add(time), |clock| from_clock(clock, time)))
 }
 
+/// `futex`. `number` is the expected value of the word for a wait, and the number of threads for a wake-up.
 pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeout, _, bits]: [u64; 6]) -> Served {
     let operation = operation as i32;
     let is_private = operation & libc::FUTEX_PRIVATE_FLAG != 0;
@@ -92,6 +95,7 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, FutexWait)>, bits
             return yield_if_busy(world, id, Answer::Error(Errno::EAGAIN));
         }
     }
+    // A wait on a shared word may be a wait for messages. The search for deadlocks uses this.
     let is_listening = words.iter().any(|(key, _)| matches!(key, FutexKey::Shared { .. }));
     let timeout = (until < HORIZON).then(|| until.saturating_sub(world.now()));
     world.members.thread(id).activity.on_wait(is_listening, timeout);
@@ -103,6 +107,7 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, FutexWait)>, bits
 
 fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -> Served {
     let count = count.max(1) as usize;
+    // Threads that only wake each other count as one busy loop, so a woken thread does not start with a fresh load.
     if matches!(key, FutexKey::Private { .. }) {
         for (waiter, _) in world.scheduler.waiters(key, bits).into_iter().take(count) {
             world.scheduler.share_load(id, waiter);
@@ -170,6 +175,7 @@ pub fn recheck(world: &mut World, pid: Pid) {
     }
 }
 
+/// Wakes a waiter if its first word has changed. A waiter for a priority-inheriting lock gets that lock if it is free.
 fn recheck_thread(world: &mut World, id: ThreadId) {
     let Some(Awaited::Futex { keys, .. }) = world.scheduler.cause(id) else { return };
     let key = keys[0];

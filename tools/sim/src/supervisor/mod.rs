@@ -84,6 +84,7 @@ pub fn supervise(config: RunConfig) -> Result<Outcome, Error> {
     // Some programs derive file names from the clock, so offset it: parallel seeds must get different names.
     let offset =
         if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
+    // `page` is the memory that the supervisor shares with the preloaded library. It holds the virtual clock.
     let (page_file, page) = create_page(START + offset).context("create the virtual clock")?;
     page.allows_debugger.store(options.debug.is_some(), Relaxed);
     page.shows_stacks.store(plan.purpose == Purpose::Explain, Relaxed);
@@ -137,9 +138,11 @@ pub fn supervise(config: RunConfig) -> Result<Outcome, Error> {
         has_deadlocked_node: false,
     };
     main_loop.run();
+    // `reap` returns true if children are still alive.
     if quiescence::reap(&mut main_loop.world) {
         children::kill_descendants(&[]);
     }
+    // Wait for the threads that copy the command's output, unless this supervisor's parent has died.
     if !interrupts::is_orphan() {
         for copier in copiers {
             let _ = copier.join();
@@ -169,6 +172,7 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     command
 }
 
+/// Decides why the run has ended and with which exit status, and prints its crashes and hints.
 fn conclude(main_loop: MainLoop, config: RunConfig) -> Result<Outcome, Error> {
     let MainLoop { mut world, mut server, timed_options, ending, has_deadlocked_node, .. } = main_loop;
     if let Some(failure) = world.failure.take() {
@@ -185,6 +189,7 @@ fn conclude(main_loop: MainLoop, config: RunConfig) -> Result<Outcome, Error> {
         reason => reason,
     };
     let is_search = !matches!(config.plan.purpose, Purpose::Single | Purpose::Check { .. });
+    // A mistake is an option that has had no effect, such as a `--delay` that has matched nothing.
     let mut mistakes = timed_options.missed();
     mistakes.extend(server.operations.missed());
     for mistake in &mistakes {
@@ -203,6 +208,7 @@ fn conclude(main_loop: MainLoop, config: RunConfig) -> Result<Outcome, Error> {
     for crash in &crashes {
         world.run_log.print(crash);
     }
+    // `ros2 launch` exits with status 0 even if a node has crashed.
     if status == 0 && !crashes.is_empty() && config.options.is_ros2_launch() {
         status = 1;
     }

@@ -57,11 +57,12 @@ impl<'a> Operations<'a> {
 
     /// [`request::OPERATION`](crate::protocol::request::OPERATION). After a hold, the request comes again.
     pub fn serve(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Served {
-        // A new thread that only serves logging or tracing.
+        // `Run` with the argument 1 reports a new thread that only serves logging or tracing.
         if arguments[..2] == [Operation::Run as u64, 1] {
             world.scheduler.set_background(id);
             return value(0);
         }
+        // A thread that was held repeats its request. Reuse the event then, so that the operation is counted only once.
         let pending = world.members.thread(id).activity.pending.take_if(|pending| pending.arguments == arguments);
         let event = match pending {
             Some(pending) => Event { time: world.now(), ..pending.event },
@@ -87,6 +88,7 @@ impl<'a> Operations<'a> {
         value(cost as i64)
     }
 
+    /// For how many ns `--cost` makes a thread sleep after it has taken this message or request.
     fn cost_of(&mut self, Point { operation, what, .. }: &Point) -> u64 {
         if self.costs.is_empty() || !matches!(operation, Operation::Take | Operation::Handle) {
             return 0;
@@ -127,8 +129,10 @@ pub fn record_endpoint(world: &mut World, id: ThreadId, [address, node, kind]: [
     Some(())
 }
 
-/// Builds the event of an operation, without its number, time and delay. [`Operation`] documents `a`, `b` and `c`.
+/// Builds the event of an operation, without its number, time and delay. Its point names `who` acts (a node or process)
+/// and on `what` (such as a topic). `a`, `b` and `c` are mostly addresses in the thread's process: see [`Operation`].
 fn identify(world: &mut World, id: ThreadId, [operation, a, b, c]: [u64; 4]) -> Option<Event> {
+    // The offset of `durability` in `rmw_qos_profile_t`.
     const DURABILITY: u64 = 20;
     const TRANSIENT_LOCAL: u32 = 1;
     let operation = Operation::from_number(operation)?;
@@ -153,6 +157,7 @@ fn identify(world: &mut World, id: ThreadId, [operation, a, b, c]: [u64; 4]) -> 
         | Operation::Take
         | Operation::Handle
         | Operation::Receive => {
+            // `a` is the endpoint. For a take, `b` is the source timestamp, which is converted to virtual time.
             sent_at = b.checked_sub(WALL_OFFSET);
             match process.info.endpoints.get_mut(&a) {
                 Some(endpoint) => {

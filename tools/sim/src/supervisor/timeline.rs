@@ -1,7 +1,8 @@
 //! `--timeline`: the run in Chrome's trace event format, which Perfetto opens.
 //!
-//! Each thread has a track with its turns, its operations and its delays. An arrow leads from each message, request and
-//! response to where it is taken.
+//! Each thread has a track with its turns (the times in which it runs), its operations and its delays. An arrow leads
+//! from each message, request and response to where it is taken. The key `ph` is an entry's type: `X` is a slice, `b`
+//! and `e` begin and end an asynchronous slice, `s` and `f` start and finish an arrow, and `M` names a track.
 
 use super::members::Members;
 use crate::folders::LogFile;
@@ -25,8 +26,9 @@ struct Position {
 pub struct Timeline {
     file: LogFile,
     turn: Option<Position>,
-    /// The latest name of each process, and of each thread with its process.
+    /// The latest name of each process.
     processes: BTreeMap<u32, String>,
+    /// By process and `ThreadId`: the thread's own number, which its track shows as its name.
     threads: BTreeMap<(u32, u32), u32>,
     /// The latest sends, by the operation and the name of the topic or service.
     sent: HashMap<(Operation, String), VecDeque<Position>>,
@@ -83,6 +85,7 @@ impl Timeline {
     pub fn add_event(&mut self, event: &Event) {
         let Point { who, operation, what, .. } = &event.point;
         let position = Position { process: event.process, thread: event.thread, time: event.time };
+        // Name the process after its first node. Node names begin with a slash.
         if *operation == Operation::Start && event.point.is_node() && !self.processes[&event.process].starts_with('/') {
             self.processes.insert(event.process, who.clone());
         }
@@ -99,6 +102,7 @@ impl Timeline {
         }
     }
 
+    /// Draws an arrow to the take at `end`. It starts at the latest send up to the message's source timestamp.
     fn add_arrow(&mut self, sending: Operation, event: &Event, end: Position) {
         let mut sent = self.sent.get(&(sending, event.point.what.clone())).into_iter().flatten();
         let Some(&start) = sent.find(|start| Some(start.time) <= event.sent_at) else { return };

@@ -1,5 +1,6 @@
 //! Turns the state of a reader (a subscription or service) into a finding: why it is stuck, slow or losing messages,
-//! and what to do. `stages` determines the state; a `Pairing` is the reader with the senders that it matches.
+//! and what to do. A `Pairing` is the reader with the senders that it matches. `Stages` has its counts and waiting
+//! times, which decide the state. `dominant_work` is the callback or other code that explains most of the waiting.
 
 use super::busy::{blame, starvation};
 use super::mismatch::override_for;

@@ -24,11 +24,13 @@ pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
         return Vec::from_iter(of_sensor_data(topic));
     }
     let has_listener = topic.readers.iter().any(|reader| topic.role(*reader) != Role::Tool);
+    // A check of the whole domain skips a tree that only tools read, and covers `tf_static` together with `tf`.
     if !is_asked && (!has_listener || topic.name.ends_with("_static")) {
         return Vec::new();
     }
     let Some(tree) = Tree::of(topic.domain, topic.name) else { return Vec::new() };
     let mut found: Vec<Finding> = tree.conflicts().iter().map(|edges| several_sources(edges)).collect();
+    // `unseen` has the publishers of which most messages were missed. With any of those, a tree may only seem split.
     if tree.unseen.is_empty() && !tree.edges.is_empty() {
         found.extend(several_roots(&tree, topic.domain));
     }

@@ -49,7 +49,7 @@ impl Columns {
                 }
             }
         }
-        // A shape with more arrows on its right than on its left moves to the right, so that fewer arrows are long.
+        // A shape with at least as many arrows on its right as on its left moves right, so that fewer arrows are long.
         for &i in
             order.iter().rev().filter(|&&i| after[i].len() >= before[i].len() && sketch.shapes[i].side != Side::Left)
         {
@@ -69,11 +69,12 @@ impl Columns {
         }
     }
 
-    /// Shifts each connected component to the columns with the most room.
+    /// Shifts each connected component sideways, the largest first, to where its highest column ends up lowest.
     pub fn fill(&mut self, sketch: &Sketch, heights: &[f64]) {
         let components = components(sketch);
         let total: f64 = heights.iter().map(|height| height + GAP).sum();
         let deepest = self.column.iter().max().map_or(1, |last| last + 1);
+        // With n columns, the drawing is n * COLUMN_WIDTH wide and total / n high. Choose n so that this gives `RATIO`.
         let count = deepest.max((RATIO * total / COLUMN_WIDTH).sqrt().round() as usize);
         let mut filled = vec![0.0; count];
         for part in components {
@@ -104,7 +105,8 @@ impl Columns {
         nodes.sort_by_key(|&node| (sketch.shapes[node].side, self.column[node]));
         let mut last_stage = FIRST_STAGE;
         for (rank, &node) in nodes.iter().enumerate() {
-            // The last stage gets half as many nodes as the others, because it has no column of topics on its right.
+            // Stages take every second column, and topics the columns between them. The last stage gets half as many
+            // nodes as the others, because it has no column of topics on its right.
             last_stage = FIRST_STAGE + 2 * (rank * (2 * stages - 1) / (2 * nodes.len()));
             column[node] = last_stage;
         }
@@ -136,7 +138,7 @@ pub fn ideal_columns(shapes: usize) -> usize {
     ((RATIO * shapes as f64 * (HEIGHT + GAP) / COLUMN_WIDTH).sqrt().round() as usize).max(6)
 }
 
-/// Whether an arrow closes a cycle at a sensor or an actuator, as odometry does.
+/// Whether an arrow is part of a cycle, and enters a sensor (`Side::Left`) or leaves an actuator, as odometry does.
 fn is_feedback(sketch: &Sketch, arrow: &Arrow) -> bool {
     if sketch.shapes[arrow.to].side != Side::Left && sketch.shapes[arrow.from].side != Side::Right {
         return false;

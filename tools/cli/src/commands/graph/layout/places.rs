@@ -1,6 +1,8 @@
 //! Runs the steps of the layout, and then computes the pixel positions of the columns, shapes and arrows.
 //!
-//! A drawing that is too wide is folded: its nodes are grouped into a few columns, called stages.
+//! A drawing that is too wide is folded: its nodes are grouped into a few columns, called stages. A shape is a node
+//! (`Style::Spread`), a topic (`Style::Joined`) or a text without a box (`Style::Close`). In the `Grid`, each shape is
+//! a cell, and each arrow is a chain of links between cells of neighbouring columns.
 
 use super::columns::{Columns, RATIO};
 use super::grid::{Grid, Link};
@@ -127,6 +129,7 @@ impl Sketch {
         }
         for (i, arrow) in self.arrows.iter().enumerate().filter(|(_, arrow)| arrow.label > 0.0) {
             let (left, right) = columns.ends(self, i);
+            // A label is drawn next to the arrow's node, so the node's column gets room on that side.
             let room = match self.shapes[left].style {
                 Style::Spread => &mut extents[columns.column[left]].after,
                 Style::Joined | Style::Close => &mut extents[columns.column[right]].before,
@@ -136,6 +139,7 @@ impl Sketch {
         let mut x = 0.0;
         for (i, extent) in extents.iter_mut().enumerate() {
             extent.x = x + extent.before;
+            // The gap grows by 2 pixels for each cell with an arrow to the next column, up to twice its normal width.
             let turning = grid.columns[i].iter().filter(|&&cell| !grid.cells[cell].right.is_empty()).count();
             x = extent.x + extent.width + extent.after + COLUMN_GAP + (2.0 * turning as f64).min(COLUMN_GAP);
         }
@@ -146,6 +150,7 @@ impl Sketch {
         let (Shape { width, style, .. }, cell) = (self.shapes[shape], &grid.cells[shape]);
         let extent = extents[cell.column];
         let room = extent.width - width;
+        // A text moves to the side of its arrow. All other shapes are centred in their column.
         let x = match (style, cell.left.is_empty(), cell.right.is_empty()) {
             (Style::Close, true, false) => extent.x + room,
             (Style::Close, false, true) => extent.x,
