@@ -209,9 +209,10 @@ impl Record<'_> {
         self.load(LOST_BEFORE_HISTORY)
     }
 
-    /// How many of a proxy's losses are still part of its history, so that a late joiner misses them.
-    pub fn missing_history(self) -> u64 {
-        self.lost_on_the_way().saturating_add(self.lost_history()).saturating_sub(self.lost_before_history())
+    /// How many of a proxy's losses are still part of its history, so that a late joiner misses them. The
+    /// caller passes the two totals that it has loaded, because a second load could include a newer loss.
+    pub fn missing_history(self, lost_on_the_way: u64, lost_history: u64) -> u64 {
+        lost_on_the_way.saturating_add(lost_history).saturating_sub(self.lost_before_history())
     }
 
     /// How many samples the endpoint has lost although its QoS would have kept them.

@@ -217,14 +217,17 @@ impl Outgoing for MarkedAsHistory {
 fn a_late_joiner_behind_a_bridge_counts_only_the_messages_since_it_joined() {
     isolated(|| {
         // The Zenoh bridge knows the publisher's depth. The DDS bridge does not, and also marks new messages.
-        for (depth, history, new, lost) in [(200, 40, 0, 0), (200, 40, 8, 3), (0, 40, 0, 0), (0, 0, 8, 3)] {
+        // It sends all messages again when another subscription joins.
+        for (depth, history, new, rounds, lost) in
+            [(200, 40, 0, 1, 0), (200, 40, 8, 1, 3), (0, 40, 0, 1, 0), (0, 0, 8, 1, 3), (200, 40, 20, 2, 15)]
+        {
             let _folder = configure(SHED);
             let domain = domain();
             let subscription = subscription(&node(&context(domain), "s"), "/t", latched(200));
             let proxy =
                 publisher(&Node::new_remote(&context(domain), "far", "/", 5).expect("a node"), "/t", latched(depth));
             let last = history + new;
-            for number in 1..=last {
+            for number in (0..rounds).flat_map(|_| 1..=last) {
                 let timestamp = if number <= history { 1 } else { i64::MAX };
                 proxy.publish(&MarkedAsHistory(number, timestamp)).expect("publishing works");
             }

@@ -105,17 +105,22 @@ impl BoundsCheck {
             copies = duplicates.find_copies(sources, samples, index);
             copies.skip_next(sources, index);
         }
+        // The search for the history reads all unread samples, so it runs at most once.
+        let mut end_of_history = None;
         while let Some(last) = self.last_in_excess(sources, samples, &sources[index], head, limits, &copies) {
             // Stop before the next copy, so that `skip_next` skips it and it does not count as lost or replaced.
             let last = copies.first().map_or(last, |copy| last.min(copy - 1));
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
-                Overflow::Lose => match skippable_history(sources, samples, duplicates, index) {
-                    Some(end) if last > sources[index].watermark() => {
-                        sources.advance(index, last.min(end), Fate::NotExpected)
+                Overflow::Lose => {
+                    let search = || skippable_history(sources, samples, duplicates, index).unwrap_or(0);
+                    let last_of_history = last.min(*end_of_history.get_or_insert_with(search));
+                    if last_of_history > sources[index].watermark() {
+                        sources.advance(index, last_of_history, Fate::NotExpected);
+                    } else {
+                        lose(sources, streams, index, last);
                     }
-                    _ => lose(sources, streams, index, last),
-                },
+                }
                 Overflow::Skip | Overflow::ReadJournal => sources.advance(index, last, Fate::Replaced),
             }
             copies.skip_next(sources, index);

@@ -175,25 +175,27 @@ impl DuplicateFilter {
         wanted
     }
 
-    /// The newest unread sample of a remote publisher that is history from before the reader joined. A bridge publishes
-    /// that history only after the reader has joined, so the source's `join_bound` does not include it.
+    /// The last sample of the unread history that a remote publisher had before the reader joined. A bridge publishes
+    /// that history only after the reader has joined, so the source's `join_bound` does not include it. The search ends
+    /// at the first newer message, because the bridge may publish the history again behind that message.
     #[cold]
     pub(super) fn end_of_history(&self, sources: &Sources, samples: &mut Samples, index: usize) -> Option<u64> {
         let source = &sources[index];
         let mut head = sources.head(source)?;
-        // The bridge may have overwritten the whole ring since the head was loaded.
-        while samples.slot_of(sources, source, head).is_none() {
-            head = sources.head(source).filter(|newer| *newer > head)?;
-        }
-        for sequence in (source.watermark() + 1..=head).rev() {
-            let meta = samples.slot_of(sources, source, sequence)?;
-            if is_older_than_reader(&sources.setup, &meta)
-                && self.fate_if_copy(&sources.setup, &meta, &mut None).is_none()
-            {
-                return Some(sequence);
+        let mut sequence = first_in_ring(sources, samples, source, head).min(head);
+        let mut previous = None;
+        let mut end = None;
+        while sequence <= head {
+            match samples.slot_of(sources, source, sequence) {
+                // The bridge has overwritten the sample meanwhile, so the ring has newer ones.
+                None => head = sources.head(source)?,
+                Some(meta) if self.fate_if_copy(&sources.setup, &meta, &mut previous).is_some() => {}
+                Some(meta) if is_older_than_reader(&sources.setup, &meta) => end = Some(sequence),
+                Some(_) => break,
             }
+            sequence += 1;
         }
-        None
+        end
     }
 
     /// How many wanted unread samples duplicate one of another source. Two bridges may publish the same message.
@@ -265,8 +267,8 @@ impl DuplicateFilter {
 }
 
 /// Whether a sample is history that was published before the reader joined. The mark alone does not show that: DDS does
-/// not say where a history ends, so its bridge marks all messages that only latched subscriptions get. Nor does that
-/// bridge know a message's age, so the remote clock has to decide.
+/// not say where a history ends, so its bridge marks all messages that only latched subscriptions get. A bridge also
+/// dates most history to its arrival, so the remote clock has to decide.
 fn is_older_than_reader(setup: &ReaderSetup, meta: &SlotMeta) -> bool {
     let Related::Relayed(Relayed { is_history: true, source_timestamp, .. }) = Related::of_sample(meta) else {
         return false;

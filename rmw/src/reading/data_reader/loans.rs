@@ -1,4 +1,4 @@
-//! The two kinds of take that read a sample directly in its publisher's shared memory.
+//! Two special kinds of take, which do not copy a message into the user's memory.
 //!
 //! - [`lend`] is the zero-copy take: the user keeps the publisher's bytes, and does not copy them.
 //! - [`read_attachment`] reads an [`Attachment`], the extra bytes that a publisher can send with or instead of a
@@ -82,8 +82,7 @@ pub(super) fn read_attachment(
         let start = if has_message { offset + size as u64 } else { offset };
         memory.bytes(segment, start, len as usize).map(Payload::to_vec)
     });
-    // The bytes are valid only if the publisher still exists after the copy. Otherwise its place in the registry may
-    // have passed to another publisher meanwhile.
+    // Check after the copy that the publisher's registry slot has not passed to another publisher meanwhile.
     let Some(bytes) = bytes.filter(|_| sources.head(source).is_some()) else {
         return memory.check_mapped().map(|()| None);
     };

@@ -60,12 +60,9 @@ pub struct LostHistory {
 
 impl LostHistory {
     fn of(record: Record<'_>, before: u64) -> Self {
-        Self {
-            missing: record.missing_history(),
-            total: record.lost_history(),
-            before,
-            counted_at: record.history_counted_at(),
-        }
+        let total = record.lost_history();
+        let missing = record.missing_history(record.lost_on_the_way(), total);
+        Self { missing, total, before, counted_at: record.history_counted_at() }
     }
 
     /// Subscriptions that existed this long ago have already counted these losses. `None`: no subscription has.

@@ -31,12 +31,10 @@ pub(crate) struct RemoteLosses {
 impl RemoteLosses {
     /// For a reader that joins after the proxy, and gets at most `window` messages of its history.
     pub(super) fn at_join(record: Record<'_>, window: u64) -> Self {
-        Self {
-            live: record.lost_on_the_way(),
-            history: record.lost_history(),
-            missing_history: record.missing_history().min(window),
-            ..Self::default()
-        }
+        let live = record.lost_on_the_way();
+        let history = record.lost_history();
+        let missing_history = record.missing_history(live, history).min(window);
+        Self { live, history, missing_history, ..Self::default() }
     }
 
     /// The losses of live messages that the reader has counted, or that came before it joined.
@@ -101,7 +99,7 @@ impl RemoteLosses {
 pub(super) struct MessageGap {
     /// How many sequence numbers are missing. `None`: there was no earlier message.
     pub(super) gap: Option<u64>,
-    /// How many messages the reader has skipped meanwhile because of its KEEP_LAST depth. They are not lost.
+    /// How many messages of any publisher the reader has skipped meanwhile for its depth or bounds. They are not lost.
     pub(super) replaced: u64,
     /// The second message is an early copy.
     pub(super) is_early: bool,

@@ -326,7 +326,8 @@ impl ProxyPublisher {
     /// This is for a history that is compared with the remote publisher's for each late joiner.
     pub fn count_lost_for_joiner(&mut self, count: u64, counted_ago: Option<Duration>) -> Traffic {
         if count > 0 {
-            // This store comes first, so that the messages never seem to be missing for a subscription that joins now.
+            // This store comes first, so that a subscription that joins now does not count the messages. Both stores
+            // are relaxed, so on a weakly ordered CPU its count can still be too high.
             self.gaps.before_history = self.gaps.before_history.saturating_add(count);
             self.publisher.as_proxy().set_lost_before_history(self.gaps.before_history);
             // This fails only after the bridge has left the domain.
