@@ -13,9 +13,10 @@
 use super::primary_readers::AcceptedCopy;
 use shoal_bridge_core::local::publisher::Affected;
 use shoal_bridge_core::time::{now, Time};
+use std::collections::HashSet;
 
-/// The capacity of `ahead`. Beyond it, a volatile subscription may count a loss twice.
-const MAX_AHEAD: usize = 4096;
+/// The capacity of `ahead` and of `missed_by_joiners`. Beyond it, a subscription may count a loss twice.
+const MAX_REMEMBERED: usize = 4096;
 
 pub(super) struct LossAttribution {
     /// The last message that earlier proxies of this writer handled, and a time. The subscriptions that existed at that
@@ -27,11 +28,19 @@ pub(super) struct LossAttribution {
     /// The lost messages that came as history and were counted for all subscriptions. Sorted. They must not be counted
     /// again when the DDS reader of a volatile subscription receives or misses them later.
     ahead: Vec<u64>,
+    /// The messages that a forwarded history lacks, and that were counted since the newest subscription joined.
+    missed_by_joiners: HashSet<u64>,
 }
 
 impl LossAttribution {
     pub(super) fn new(earlier: Option<(u64, Time)>) -> Self {
-        Self { earlier, newest_join: now(), previous_join: Time::default(), ahead: Vec::new() }
+        Self {
+            earlier,
+            newest_join: now(),
+            previous_join: Time::default(),
+            ahead: Vec::new(),
+            missed_by_joiners: HashSet::new(),
+        }
     }
 
     /// Records a new latched subscription. Unless `is_alone`, an earlier joiner still waits, and shares the losses.
@@ -40,12 +49,24 @@ impl LossAttribution {
             self.previous_join = self.newest_join;
         }
         self.newest_join = now();
+        self.missed_by_joiners.clear();
+    }
+
+    /// Records that the late joiners miss this message, and returns whether that is new. Subscriptions that join
+    /// together share one count, although the DDS reader of each receives the message.
+    pub(super) fn record_missed_by_joiners(&mut self, sequence: u64) -> bool {
+        let is_new = !self.missed_by_joiners.contains(&sequence);
+        if self.missed_by_joiners.len() < MAX_REMEMBERED {
+            self.missed_by_joiners.insert(sequence);
+        }
+        is_new
     }
 
     /// Call this when the writer has restarted, or its last subscription has left.
     pub(super) fn forget_messages(&mut self) {
         self.earlier = None;
         self.ahead.clear();
+        self.missed_by_joiners.clear();
     }
 
     /// Who misses this message if it is lost. It is *live* if volatile subscriptions get it too, and *new* if it was
@@ -71,7 +92,7 @@ impl LossAttribution {
     }
 
     pub(super) fn record_ahead(&mut self, sequence: u64) {
-        if self.ahead.len() < MAX_AHEAD {
+        if self.ahead.len() < MAX_REMEMBERED {
             self.ahead.push(sequence);
         }
     }

@@ -187,7 +187,8 @@ impl Proxy {
         self.forwarded.is_some() && self.primary_readers.last > 0 && self.primary_readers.is_empty()
     }
 
-    /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
+    /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that
+    /// history.
     pub(super) fn known_history(&self, joiner: &Qos) -> Option<usize> {
         let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
         let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.local.is_keyed();
@@ -426,7 +427,11 @@ impl Proxy {
         // The depth counts for each key, so the number of a message does not show whether it was replaced.
         let depth = if self.local.is_keyed() { u32::MAX } else { self.qos().depth };
         let lacks = |forwarded: &ForwardedHistory| forwarded.lacks(sequence, self.primary_readers.last, depth);
-        if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
+        if is_live || !self.forwarded.as_ref().is_some_and(lacks) {
+            return;
+        }
+        let is_new = self.attribution.record_missed_by_joiners(sequence);
+        if is_new {
             let traffic = self.local.count_lost_for_joiner(1, Some(time::now() - self.attribution.previous_join));
             self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");
         }
@@ -474,8 +479,8 @@ impl Proxy {
 const MAX_COPIES: usize = 4096;
 const MAX_COPY_BYTES: usize = 64 << 20;
 
-/// Counts the copies among a proxy's newest messages: those that some subscriptions skip, such as the history for a late
-/// joiner. A subscription's depth does not include them, so the ring has to keep that many more messages.
+/// Counts the copies among a proxy's newest messages: those that some subscriptions skip, such as the history for a
+/// late joiner. A subscription's depth does not include them, so the ring has to keep that many more messages.
 #[derive(Default)]
 struct Copies {
     /// How many messages were no copies.

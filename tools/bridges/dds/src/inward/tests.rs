@@ -170,6 +170,11 @@ fn early_messages_that_find_no_room_or_no_proxy_are_counted() {
     bridge.receive_one(20_000, 1, payload(0));
     bridge.inward.expire(at(60_000));
     assert_eq!(bridge.lost()[1], 4);
+    for reader in [READER, Gid([2; 16])] {
+        receive_numbered(&bridge.inward.topic("/t"), at(60_000), reader, 1);
+    }
+    bridge.inward.expire(at(120_000));
+    assert_eq!(bridge.lost()[1], 5, "two readers have received the same message");
 }
 
 #[test]
@@ -188,6 +193,30 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
     }
     assert_eq!(take_all(&volatile).concat(), [3, 4]);
     assert_eq!(take_all(&subscription(&local, "/t", latched(10))).concat(), [1, 2, 3, 4]);
+}
+
+#[test]
+fn subscriptions_that_join_together_count_a_gap_in_a_forwarded_history_once() {
+    let (local, remote) = nodes();
+    let mut inward = new_inward(&checkpoint(&remote), latched(150));
+    let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
+    inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(150)), true, None).expect("a proxy");
+    let topic = inward.topic("/t");
+    for number in 1..=150 {
+        receive_numbered(&topic, at(0), READER, number);
+    }
+    let joiners = [2, 3].map(|id| (Gid([id; 16]), subscription(&local, "/t", latched(150))));
+    for (reader, _) in &joiners {
+        topic.lock().add_reader(*reader, latched(150));
+    }
+    for (reader, _) in &joiners {
+        for number in 1..=150 {
+            receive_numbered(&topic, at(0), *reader, number);
+        }
+    }
+    for (_, joiner) in &joiners {
+        assert_eq!((take_all(joiner).len(), lost(joiner)), (100, 50));
+    }
 }
 
 #[test]

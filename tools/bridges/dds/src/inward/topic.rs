@@ -3,9 +3,10 @@
 //!
 //! A message can arrive while its writer has no proxy. It is then queued as *early*. There are two causes:
 //!
-//! - DDS delivers the message before the bridge has discovered the writer. [`Topic::add_proxy`] publishes it later.
+//! - The bridge has not discovered the writer or its node yet. [`Topic::add_proxy`] publishes it later.
 //! - The same publisher also reaches this computer through the Zenoh bridge, which has priority. The copy from DDS
-//!   stays queued until Zenoh has delivered the message. So if Zenoh fails, DDS can take over without a gap.
+//!   stays queued until Zenoh has delivered the message. So if Zenoh fails, DDS can take over without a gap. If the
+//!   bridge cannot tell what Zenoh has delivered, it keeps only the newest message.
 //!
 //! Each local subscription has its own DDS reader, so one message may arrive once for each reader. A proxy publishes a
 //! new message only from its *primary readers*: those that skip no message which another reader will still get.
@@ -45,7 +46,7 @@ pub(super) struct Topic {
     /// The traffic that the bridge's status shows for this topic.
     counter: Counter,
     pub(super) proxies: HashMap<Guid, Proxy>,
-    /// The local subscriptions, oldest first. A DDS reader goes by the GID of its subscription.
+    /// The DDS readers, oldest first. The reader for a local subscription goes by that subscription's GID.
     readers: Vec<(Gid, Qos)>,
     /// The writers that get no proxy.
     ignored: HashMap<Guid, Ignored>,
@@ -111,10 +112,8 @@ impl Topic {
     /// Adds a proxy, and publishes the messages that have waited for it.
     pub(super) fn add_proxy(&mut self, now: Time, writer: Guid, mut proxy: Proxy) {
         proxy.choose_primary_readers(&self.readers);
-        // Several readers count the same messages, so the largest count is the loss, and not the sum.
         let overflows = self.overflow.iter().filter(|((other, _), _)| *other == writer);
-        let lost = overflows.map(|(_, count)| *count).max().unwrap_or(0);
-        proxy.count_lost(now, lost, TOO_EARLY);
+        proxy.count_lost(now, lost_messages(overflows.map(|(key, count)| (*key, *count))), TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
         for (reader, qos) in &self.readers {
             // After a takeover from Zenoh, a volatile subscription gets the newest message only if that is recent.
@@ -229,9 +228,13 @@ impl Topic {
         }
         let has_reader = |reader: &Gid| self.readers.iter().any(|(gid, _)| gid == reader);
         self.newest_for_zenoh.retain(|(writer, reader), _| self.ignored.contains_key(writer) && has_reader(reader));
-        let mut lost = self.take_early(|early| now - early.arrived > MAX_EARLY_AGE).len() as u64;
+        let mut dropped: HashMap<(Guid, Gid), u64> = HashMap::new();
+        for expired in self.take_early(|early| now - early.arrived > MAX_EARLY_AGE) {
+            *dropped.entry((expired.info.writer, expired.reader)).or_default() += 1;
+        }
+        let mut lost = lost_messages(dropped);
         if self.early.is_empty() {
-            lost += self.overflow.drain().map(|(_, count)| count).sum::<u64>();
+            lost += lost_messages(self.overflow.drain());
         }
         self.counter.add(Traffic::dropped(lost));
         self.losses.report(now, &self.name, lost, TOO_EARLY);
@@ -244,4 +247,15 @@ impl Topic {
         self.early_bytes = self.early.iter().map(|early| early.message.0.len()).sum();
         wanted
     }
+}
+
+/// Adds up counts of dropped messages by writer and reader. The readers of one writer get the same messages, so only
+/// their largest count is a loss.
+fn lost_messages(counts: impl IntoIterator<Item = ((Guid, Gid), u64)>) -> u64 {
+    let mut by_writer: HashMap<Guid, u64> = HashMap::new();
+    for ((writer, _), count) in counts {
+        let largest = by_writer.entry(writer).or_default();
+        *largest = count.max(*largest);
+    }
+    by_writer.values().sum()
 }

@@ -5,10 +5,10 @@
 //! plain DDS that reader would not get the old command. So the bridge *restricts* the message to the readers that were
 //! there when it was published, and to latched readers.
 //!
-//! The bridge does not know exactly when a reader appeared. DDS reports the time of a writer's last match, but not the
-//! reader. The reader's [`Relay`], the local subscription that stands in for it, is created up to
-//! [`RELAY_DELAY`] later. So the decision can be wrong in both directions, and the bridge then logs a warning: see
-//! [`Backlog::may_have_withheld_wrongly`] and [`Backlog::has_leaked`].
+//! The bridge does not know exactly when a reader appeared. DDS reports when some reader last matched or left a writer,
+//! but not which. The reader's [`Relay`], the local subscription that stands in for it, is created up to
+//! [`RELAY_DELAY`] later. So the bridge may keep a message from a reader that was there. It also cannot exclude every
+//! kind of reader. It warns of both: see [`Backlog::may_have_withheld_wrongly`] and [`Backlog::has_leaked`].
 
 use super::relays::RelayId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
@@ -36,7 +36,7 @@ fn is_latched(relay: &Relay) -> bool {
 pub(super) struct Backlog {
     /// When the last message was restricted, and to which readers.
     last: Option<(Time, Recipients)>,
-    /// When readers have matched the publisher's DDS writer.
+    /// When readers have matched or left the publisher's DDS writer.
     matches: VecDeque<Time>,
     /// When a message was last restricted that had been published between a reader's match and its relay.
     last_uncertain: Option<Time>,
@@ -99,8 +99,8 @@ impl Backlog {
             && self.last.as_ref().is_some_and(|(_, recipients)| !recipients.excluded.is_empty())
     }
 
-    /// Whether a restricted message may just have reached an excluded reader. The bridge cannot exclude a reader that
-    /// shares its datagrams with an included one, or whose datagrams the bridge cannot read.
+    /// Whether a restricted message may just have reached an excluded reader. The bridge cannot exclude a reader whose
+    /// datagrams it cannot read, or a Cyclone DDS reader whose participant has an included reader too.
     pub(super) fn has_leaked(&self, now: Time, writer: &dyn Writer) -> bool {
         let Some((restricted, recipients)) = &self.last else { return false };
         let is_reached = |reader| recipients.reaches(reader) || writer.route(reader) != Route::Visible;

@@ -171,11 +171,12 @@ impl LingeringWriters {
     /// Drops all writers, because the topic's last reader has left.
     pub(super) fn give_up(&mut self, now: Time, state: &TopicState) {
         let topic = &state.topic;
-        let may_have_lost = |mut entry: Entry| {
+        let mut may_have_lost = false;
+        for mut entry in self.entries.drain(..) {
             entry.review(now, state);
-            entry.may_have_lost(true)
-        };
-        if self.entries.drain(..).any(may_have_lost) {
+            may_have_lost |= entry.may_have_lost(true);
+        }
+        if may_have_lost {
             losses::warn(now, topic, UNACKNOWLEDGED);
         }
     }

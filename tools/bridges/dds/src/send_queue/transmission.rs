@@ -3,7 +3,7 @@
 //! The bridge creates a [`Transmission`] before it writes a message to DDS. Fast DDS then cuts the message into
 //! datagrams, and the [send queues](super::SendQueues) record each address that the datagrams go to. If the queue of an
 //! address is too far behind, that address skips whole messages. Afterwards the bridge asks [`Transmission::skipped`]
-//! how many messages each remote reader has missed in this way, and reports the loss.
+//! how many messages each remote reader has missed in this way.
 
 use super::path::{Depth, PathKey, MAX_DATAGRAM};
 use super::rtps;
@@ -28,7 +28,7 @@ pub(crate) struct Transmission {
     /// The KEEP_LAST depth. `None`: no message replaces another, or the send queues cannot tell which one.
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
-    /// The highest sequence number that the bridge has told a host not to wait for, because that host has skipped it.
+    /// The highest sequence number that the bridge has told an overloaded host not to wait for.
     pub(crate) given_up: u64,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Destination {
     pub(super) path: PathKey,
     pub(super) port: u16,
     pub(super) writer: Guid,
-    /// The sequence numbers that were dropped from the host's queue to make room. They may include this message.
+    /// The sequence numbers that the host skips: earlier messages that were dropped from its queue, or this message.
     pub(super) skipped: Vec<u64>,
     /// `None`: this destination gets short datagrams.
     pub(super) coalescer: Option<Coalescer>,

@@ -2,7 +2,7 @@
 //! for the send queue, each marked with its priority and with whether it may be dropped or sent over UDP.
 //!
 //! Zenoh writes [batches](super::batch). A batch has frames with short messages, or fragments of a long message.
-//! [`Inspector::inspect`] takes a batch apart, and [`Inspector::admit`] decides on each message. The messages of a
+//! [`Inspector::inspect`] takes a batch apart, and [`Inspector::admit`] decides on a whole message. The messages of a
 //! *feed*, the stream of one publisher between two bridges, are marked: feeds have their own flow control, and may use
 //! UDP.
 //!
