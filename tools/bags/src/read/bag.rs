@@ -147,14 +147,18 @@ impl Bag {
     /// The first missing file of each gap in the file numbers of `shoal record`.
     pub(crate) fn breaks_in_numbering(&self) -> Vec<PathBuf> {
         let paths: Vec<_> = self.files().map(|file| unpacked_path(file)).collect();
-        let mut files: Vec<_> = paths.iter().filter_map(|file| Some((name_and_number(file)?, file))).collect();
+        let numbered_files = paths.iter().zip(self.files());
+        let mut files: Vec<_> =
+            numbered_files.filter_map(|(path, file)| Some((name_and_number(path)?, file))).collect();
         files.sort();
         // Listed files without a number may be renamed parts, so a gap of that many files is not reported.
         let renamed = if self.metadata.is_some() { (self.files().count() - files.len()) as u64 } else { 0 };
+        // `is_own` does not decompress a file, but the search for the recording's ID does.
+        let is_recorded = |file: &Path| is_own(file) || matches!(recording_of(file), Recording::Id(_));
         let mut missing = Vec::new();
         for (((name, number), file), ((next_name, next), next_file)) in files.iter().zip(files.iter().skip(1)) {
-            if name == next_name && next - number > 1 + renamed && (is_own(file) || is_own(next_file)) {
-                missing.extend(numbered(file, 1));
+            if name == next_name && next - number > 1 + renamed && (is_recorded(file) || is_recorded(next_file)) {
+                missing.extend(numbered(&unpacked_path(file), 1));
             }
         }
         missing

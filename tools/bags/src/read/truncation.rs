@@ -4,9 +4,16 @@ use super::numbered::{state_of, State, PACKED_ENDINGS};
 use crate::file::format::Storage;
 use crate::file::fs::beside;
 use crate::file::packed::{unpacked, FileCompression};
+use std::collections::BTreeMap;
 use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::io::Read;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::SystemTime;
+
+/// Files are compared in blocks of this many bytes.
+const BLOCK: usize = 1 << 20;
 
 /// The first byte of a page with the rows of a table.
 const TABLE_LEAF: u8 = 0x0d;
@@ -15,9 +22,7 @@ const TABLE_LEAF: u8 = 0x0d;
 /// `ros2 bag play` leaves one. Otherwise `path`.
 pub(crate) fn whole_version(path: &Path) -> PathBuf {
     // Decompressing is slow, so it is the last check.
-    let is_better = |packed: &PathBuf| {
-        packed.is_file() && is_truncated(path) && unpacked_size(packed) > path.metadata().ok().map(|found| found.len())
-    };
+    let is_better = |packed: &PathBuf| packed.is_file() && is_truncated(path) && is_original(packed, path);
     let mut candidates = PACKED_ENDINGS.iter().map(|ending| beside(path, &format!(".{ending}")));
     candidates.find(is_better).unwrap_or_else(|| path.to_owned())
 }
@@ -29,11 +34,40 @@ fn is_truncated(path: &Path) -> bool {
     }
 }
 
-/// `None`: the file is not compressed, or is damaged.
-fn unpacked_size(path: &Path) -> Option<u64> {
-    let file = File::open(path).ok()?;
-    let packing = FileCompression::of(&file).ok()??;
-    std::io::copy(&mut unpacked(&file, packing).ok()?, &mut std::io::sink()).ok()
+/// The device, inode, length and modification time of a file. They change if the file is rewritten or replaced.
+type Version = (u64, u64, u64, SystemTime);
+
+/// Whether `packed` is intact, and continues what `copy` begins. One command resolves a file several times, so the
+/// process remembers the answer.
+fn is_original(packed: &Path, copy: &Path) -> bool {
+    static KNOWN: Mutex<BTreeMap<[Version; 2], bool>> = Mutex::new(BTreeMap::new());
+    let version = |path: &Path| {
+        let found = path.metadata().ok()?;
+        Some((found.dev(), found.ino(), found.len(), found.modified().ok()?))
+    };
+    let (Some(of_packed), Some(of_copy)) = (version(packed), version(copy)) else { return false };
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    *known.entry([of_packed, of_copy]).or_insert_with(|| bytes_after_copy(packed, copy).is_some_and(|rest| rest > 0))
+}
+
+/// How many decompressed bytes of `packed` follow those of `copy`. `None`: `packed` is not compressed, is damaged, or
+/// begins with other bytes.
+fn bytes_after_copy(packed: &Path, copy: &Path) -> Option<u64> {
+    let file = File::open(packed).ok()?;
+    let mut original = unpacked(&file, FileCompression::of(&file).ok()??).ok()?;
+    let mut copy = File::open(copy).ok()?;
+    let mut copied = vec![0; BLOCK];
+    let mut expected = vec![0; BLOCK];
+    loop {
+        let length = copy.read(&mut copied).ok()?;
+        if length == 0 {
+            return std::io::copy(&mut original, &mut std::io::sink()).ok();
+        }
+        original.read_exact(&mut expected[..length]).ok()?;
+        if copied[..length] != expected[..length] {
+            return None;
+        }
+    }
 }
 
 /// The end of an SQLite file that is shorter than its header declares. See

@@ -255,7 +255,6 @@ fn strict_validation_fails_for_the_stored_reasons_of_a_repair_and_only_names_oth
         ("y.mcap was missing at a repair", 1),
         ("y.mcap had lost its end", 1),
         ("y.mcap had corrupted bytes, so messages may be missing or altered", 1),
-        // After 0.5.0.
         ("the files had fewer messages than metadata.yaml listed; advice in any words", 1),
         ("the recorder has missed messages", 0),
     ] {
@@ -319,4 +318,16 @@ fn a_decompressed_copy_is_repaired_if_the_compressed_file_is_not_whole_either() 
         assert!(robot.says(&["repair", "bag"]).contains("x.mcap is repaired"));
         assert_eq!(robot.played("/a", &["bag"]), [0, 1, 2, 3, 4]);
     }
+}
+
+#[test]
+fn an_unclosed_file_is_repaired_if_the_compressed_file_has_another_recording() {
+    let robot = Robot::new();
+    let packed = &written::bag(&robot.bag(), &["x.mcap"], Mode::File)[0];
+    let mut other = zstd::decode_all(&std::fs::read(packed).expect("the file")[..]).expect("it is intact");
+    std::fs::write(robot.bag().join("x.mcap"), &other[..other.len() - 40]).expect("a file");
+    let middle = other.len() / 2;
+    other[middle] ^= 1;
+    std::fs::write(packed, zstd::encode_all(&other[..], 0).expect("it is compressed")).expect("a file");
+    assert!(robot.says(&["repair", "bag/x.mcap"]).contains("x.mcap is repaired"));
 }

@@ -73,15 +73,18 @@ fn a_missing_file_is_reported_without_metadata_and_after_a_repair() {
 }
 
 #[test]
-fn a_compressed_file_is_not_a_missing_file() {
+fn files_that_were_compressed_keep_their_numbers() {
     let robot = three_files(&[]);
-    let file = &files(&robot.bag())[1];
-    let packed = zstd::encode_all(&std::fs::read(file).expect("the file")[..], 0).expect("it is compressed");
-    std::fs::write(file.with_extension("mcap.zstd"), packed).expect("a file");
-    std::fs::remove_file(file).expect("it is there");
     std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
-    let said = robot.says(&["validate", "--strict", "bag"]);
-    assert!(!said.contains("incomplete"), "{said}");
+    for file in files(&robot.bag()) {
+        let packed = zstd::encode_all(&std::fs::read(&file).expect("the file")[..], 0).expect("it is compressed");
+        std::fs::write(file.with_extension("mcap.zstd"), packed).expect("a file");
+        std::fs::remove_file(file).expect("it is there");
+        let said = robot.says(&["validate", "--strict", "bag"]);
+        assert!(!said.contains("incomplete"), "{said}");
+    }
+    std::fs::remove_file(robot.bag().join("bag_1.mcap.zstd")).expect("it is there");
+    assert_eq!(validation_statuses(&robot), [0, 1]);
 }
 
 #[test]
