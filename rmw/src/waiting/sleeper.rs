@@ -1,6 +1,8 @@
 //! Puts a thread to sleep whose wait has found nothing ready: registers it for wake-ups, parks it, and computes its
-//! timeout. It also decides how a shutdown ends the wait. The *active* items are those that the wait's cache cannot
-//! skip.
+//! timeout. It also decides how a shutdown ends the wait.
+//!
+//! The *items* are the subscriptions, guard conditions and so on of the wait. A cached wait *skips* the idle items, and
+//! checks only the *active* ones. If active items belong to other contexts (`others`), the thread parks in those too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,6 +135,7 @@ impl<'a> Sleeper<'a> {
     /// Whether a check would find nothing to do. If the thread has parked, anything that arrives later wakes it.
     #[inline(always)]
     pub(super) fn may_sleep(&self, items: &impl Items) -> bool {
+        // Do not sleep here if the registry file was truncated, or in a lock-step run, where threads wait at a gate.
         self.context.registry().is_whole() && self.context.gate().is_none() && !self.must_stay_awake(items)
     }
 

@@ -1,4 +1,7 @@
 //! The items of a wait: when each is ready, and who wakes a thread that waits for it.
+//!
+//! A subscription may have *stream events*, such as the end of a publisher's stream. With `InterruptMode::Once`, a new
+//! event makes the subscription ready for one wait. With `UntilResumed`, waits report the event until it is taken.
 
 use std::sync::Arc;
 

@@ -122,6 +122,7 @@ impl Arrivals {
                 continue;
             }
             let earlier = self.earlier.binary_search_by_key(&slot.word(), |(known, _)| known.word());
+            // The samples `next..=head` are new. If some are omitted or unreadable, `complete_after` moves past them.
             let next = earlier.map_or(source.start.max(source.base()), |at| self.earlier[at].1).saturating_add(1);
             let first = next.max(head.saturating_sub(MAX_TIMES - 1));
             let mut follows_gap = first != next;

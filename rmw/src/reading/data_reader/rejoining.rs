@@ -33,10 +33,12 @@ impl Joiner<'_> {
         let Some(cell) = sources.cell(&sources[index]) else { return };
         let has_key_history = sources[index].has_key_history && !sources.window.is_bounded;
         let max_unread = sources.window.max_unread();
+        // The reader continues after `start`. With keys that is 0, because the newest sample of a key may have any age.
         let start = if has_key_history { 0 } else { sources.setup.restart_at(cell.qos(), head, max_unread) };
         if sources[index].is_remote && sources.setup.has_unknown_history(cell.qos()) {
             warn_of_short_history(sources);
         }
+        // This sets the watermark, with or without a journal. The samples above it then count as new arrivals.
         samples.journals.begin(sources, index, (start, head), None);
         sources.reset_count(index);
         sources.acknowledge(index);
@@ -92,6 +94,8 @@ pub(super) fn join_many(mut readers: Vec<Joiner<'_>>) -> Result<()> {
         }
         announce(sources);
     }
+
+    // Load the heads of each context's publishers as they were at one moment. Move the watermarks only after that.
     all.sort_unstable();
     let mut heads = Vec::new();
     for of_process in all.chunk_by(|one, next| one.0 == next.0) {

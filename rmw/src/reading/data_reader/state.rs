@@ -1,5 +1,9 @@
 //! The state under a data reader's lock. It passes each call on to one of three [`TakeMode`]s: directly to the queue of
 //! samples, through a content filter, or to work queues.
+//!
+//! The *sources* are the data writers and journals that the reader reads. The queue has three recurring steps. `poll`
+//! takes the unread marks, and makes their classes *active*. `scan` searches the registry for data writers. `prune`
+//! skips unwanted samples, and deactivates the classes that have nothing unread.
 
 use std::sync::Arc;
 
@@ -49,6 +53,7 @@ impl ReaderState {
     #[cold]
     fn refresh(&mut self) {
         self.queue.refresh();
+        // If no extension skips samples, a wait can compare heads with watermarks without taking the reader's lock.
         if matches!(self.take_mode, TakeMode::Direct) && !self.queue.sources.hooks.has(Hooks::SKIPS) {
             self.queue.sources.share_watermarks();
         }
@@ -79,6 +84,7 @@ impl ReaderState {
         if taken.is_none() {
             // Report the counts now: the take may have skipped lost samples, and there might be no later take.
             self.queue.report_take_counts();
+            // The user's callback has reported the sample of this failed take, and has to report it again later.
             if result.is_err() && self.queue.counter.is_on {
                 let sources = &self.queue.sources;
                 sources.setup.arrived.record_failed_take(&sources.registry, sources.counts.fates().delivered);
@@ -234,9 +240,11 @@ impl ReaderState {
         rejoining::Joiner { queue: &mut self.queue, filtered }
     }
 
+    /// For the user's callback: how many samples have arrived in total, and how many of them can still be taken.
     pub(super) fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
         let ReaderState { queue, take_mode, .. } = self;
-        // Do this even after a shutdown, or a due time in the past would keep the callback thread awake.
+        // Count the samples of failed takes as arrived again. Do this even after a shutdown, or a due time in the past
+        // would keep the callback thread awake.
         queue.sources.setup.arrived.repeat_if_due(queue.sources.counts.fates().delivered);
         if !context.is_usable() {
             queue.counter.is_incomplete = false;

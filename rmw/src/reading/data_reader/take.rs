@@ -1,8 +1,14 @@
 //! Taking a sample: the unread samples of all [`Source`]s form one queue, in the order in which they were sent.
 //!
-//! The queue skips what KEEP_LAST does not keep, and expired samples. It checks only the *active* classes, whose marks
-//! the reader has seen. Extensions that modify a take are fields of the queue; a filter, a work queue and a relay have
-//! their own take, built on the queue. "Copies" are duplicates that a bridge has sent.
+//! A source is a data writer or a journal that the reader reads. To take or skip a sample, the queue advances the
+//! source's watermark, and counts the sample with its `Fate`. Start at `try_take`.
+//!
+//! The queue skips expired samples, and what KEEP_LAST does not keep: `window.size` limits the unread samples of each
+//! source, and `window.depth` those of all sources together. The queue checks only the *active* classes, whose marks
+//! the reader has seen. "Copies" are duplicates that a bridge has sent.
+//!
+//! Extensions that modify a take are fields of the queue. `Hooks` are flags that let a take bypass their code if the
+//! reader uses none. A filter, a work queue and a relay have their own take, built on the queue.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -149,6 +155,7 @@ impl SampleQueue {
         }
         // Hide the sample first, or waits in other threads would keep reporting it during a long read.
         self.sources.hide_from_waits(index, sequence);
+        // The inner error comes from the user's sink. `None`: the sample is gone.
         let meta = match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
             Some(Ok(meta)) => meta,
             Some(Err(error)) => return self.skip_refused(index, sequence, error).map(|()| false),
@@ -385,6 +392,7 @@ impl SampleQueue {
             keyed::skip_missing(&mut self.sources, &mut self.samples, index, sequence);
             return Ok(());
         }
+        // A sample is surplus if it is older than the window. In a remote publisher's history, that may be no loss.
         let is_surplus =
             self.sources.head(source).is_some_and(|head| head.saturating_sub(self.sources.window.size) >= sequence);
         if is_surplus && bounds::skippable_history(&self.sources, &mut self.samples, &self.duplicates, index).is_some()
@@ -392,8 +400,11 @@ impl SampleQueue {
             self.sources.advance(index, sequence, Fate::NotExpected);
             return Ok(());
         }
+
+        // The samples `sequence..=last` are missing. There can be several only if the source has a journal.
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
-        // A gap sheds the reader (below) and is no loss. A gap in the history does not: history is not guaranteed.
+        // If the reader's bounds demand it, a gap sheds the reader (below) and is no loss. A gap in the history (up to
+        // `join_bound`) sheds no reader, because history is not guaranteed.
         let sheds = self.sources.window.overflow == Overflow::Shed;
         let fate = if sheds {
             Fate::NotExpected
@@ -433,6 +444,7 @@ impl SampleQueue {
         let source = &self.sources[index];
         self.last_received = self.last_received.max(meta.sent_at);
         self.report_take_counts();
+        // The user gets a journal's numbers. If the link to the journal is damaged, only the sample has that number.
         let sequence = match (source.journal, Related::of_sample(&meta)) {
             (JournalLink::Damaged, Related::JournalNumber(number)) => number,
             _ => sequence,

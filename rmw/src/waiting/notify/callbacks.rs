@@ -57,6 +57,7 @@ impl Callbacks for Notifier {
         drop(state);
         // Drop the old callback without our lock: it may own anything, and dropping that may call into this crate.
         drop(old);
+        // `call` runs the callback. It returns true if a wait has held back an event until now, and has to be woken.
         if backlog.is_some_and(|backlog| self.call(backlog)) {
             registry.doorbell().wake();
         }
@@ -103,6 +104,7 @@ impl Callbacks for Notifier {
         !state.is_notifier_or_busy_thread() && state.busy.is_some_and(|busy| busy.key == id.key && busy.call.is_some())
     }
 
+    /// Runs the message callback of `to` in the sending thread. Returns false if the callback thread has to be woken.
     fn call_for(&self, registry: &Registry, to: SlotId) -> bool {
         if registry.turns().is_in_lock_step() {
             // In a lock-step run the callback thread makes all calls, in the order that the run chooses.
@@ -130,6 +132,7 @@ impl Callbacks for Notifier {
         // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
         // whose drop would destroy the entity in this thread.
         drop(source);
+        // `None`: another thread holds the entity's lock, so the callback thread has to count.
         if counted.is_none() {
             self.state.lock().deferred += 1;
         }

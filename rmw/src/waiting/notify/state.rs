@@ -27,7 +27,7 @@ pub(super) fn first_key(slot: SlotId) -> CallbackKey {
 pub(super) struct State {
     pub(super) entries: BTreeMap<CallbackKey, Entry>,
     last_key_suffix: u32,
-    /// Each call of `set` gets the next serial number.
+    /// Each call of `set`, which installs or clears a callback, gets the next serial number.
     pub(super) last_serial: u64,
     /// The context's callback thread, once it is started.
     pub(super) thread: Option<ThreadId>,
@@ -152,8 +152,8 @@ impl State {
         self.begin(call.key, call.total)
     }
 
-    /// Sets or clears a callback, and returns the earlier one. A callback that replaces none is not told of arrivals
-    /// that can no longer be taken.
+    /// Sets or clears a callback, and returns the earlier one. If there was no callback, the arrivals that can no
+    /// longer be taken (`gone`) count as reported.
     pub(super) fn install(
         &mut self,
         id: CallbackId,

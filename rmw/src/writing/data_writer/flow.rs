@@ -124,6 +124,7 @@ impl DataWriter {
     fn check_or_request_credit(&self, state: &mut WriterState) -> Result<bool> {
         let wanted = self.hot().wake_at();
         let now = self.measure(state, 1)?;
+        // Without credit, wait for the acknowledgement of the oldest sample of a full window.
         let wake_at = (!now.ends_a_wait()).then(|| (state.writer.head() + 1).saturating_sub(now.window).max(1));
         let Mode::Stream(flow) = &mut state.mode else { return Ok(true) };
         let is_unchanged = std::mem::replace(&mut flow.wake_at, wake_at) == wake_at;
@@ -150,6 +151,7 @@ impl DataWriter {
         let has_consumer = readers.lossless().any(|consumer| consumer.joined);
         flow.joined |= has_consumer;
         flow.is_abandoned |= flow.joined && readers.lossless().next().is_none();
+        // The window has room for `want` more chunks, or is empty, once all consumers have read up to sample `enough`.
         let enough = head.saturating_add(want).saturating_sub(window).min(head);
         let read = readers.min_acknowledged(&self.context, info, enough).min(head);
         let in_flight = (head - read).min(window);

@@ -1,4 +1,5 @@
-//! The sources of a reader, sorted by class, and what the registry says about each.
+//! The *sources* of a reader: the data writers that it reads, and journals whose publishers have all gone. The list is
+//! sorted by class, so that an unread mark leads to a range of indices. A *scan* updates the list from the registry.
 
 use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
@@ -76,7 +77,8 @@ impl SourceList {
         matches!(state, Some(SlotState::Joining | SlotState::Live))
     }
 
-    /// The source's newest sample. `None`: the registry slot no longer belongs to the data writer.
+    /// The source's newest sample. `None`: the registry slot no longer belongs to the data writer. With a journal, the
+    /// reader uses the journal's numbers, which are `base` higher than the ring's.
     #[inline(always)]
     pub(crate) fn head(&self, source: &Source) -> Option<u64> {
         let Some(slot) = &source.slot else { return Some(source.join_bound) };
