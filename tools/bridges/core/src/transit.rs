@@ -1,7 +1,7 @@
 //! Estimates the delay of a message when the sender's clock may differ from this computer's clock.
 //!
 //! The transit time from the source timestamp to the arrival includes the unknown offset between the two clocks. The
-//! smallest transit time so far is assumed to belong to a message without delay.
+//! smallest transit time so far, the *baseline*, is assumed to belong to a message without delay.
 //!
 //! The first messages and the history of a publisher have no earlier message to be compared with, so a lifespan does
 //! not drop them. `max-age` compares their timestamps with this computer's wall clock, as DDS does. If the remote clock
@@ -28,7 +28,9 @@ const MIN_LATE_MESSAGES: u32 = 3;
 /// Tracks the transit times of one publisher's messages.
 #[derive(Default)]
 pub struct Transit {
+    /// The baseline, in ns.
     min_transit: Option<i128>,
+    /// When the baseline was last updated.
     last: Time,
     /// Set while the messages are late: since when, with which transit time, and how many messages.
     late: Option<(Time, i128, u32)>,
@@ -45,11 +47,12 @@ impl Transit {
         let drift = i128::from(now.0.saturating_sub(self.last.0) / DRIFT_DIVISOR);
         self.last = now;
         let min_transit = self.min_transit.map_or(transit, |min_transit| transit.min(min_transit + drift));
-        let was_set = self.is_steady(now, transit, max_age, CLOCK_STEP_TIME);
-        if was_set || transit.abs_diff(min_transit) <= max_age.as_nanos() {
+        // `is_steady` records every message as late. Undo that if the message is on time, or becomes the new baseline.
+        let was_set_back = self.is_steady(now, transit, max_age, CLOCK_STEP_TIME);
+        if was_set_back || transit.abs_diff(min_transit) <= max_age.as_nanos() {
             self.late = None;
         }
-        self.min_transit = Some(if was_set { transit } else { min_transit });
+        self.min_transit = Some(if was_set_back { transit } else { min_transit });
         self.late.is_some()
     }
 

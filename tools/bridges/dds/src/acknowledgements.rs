@@ -39,6 +39,7 @@ pub(crate) struct Acknowledgements {
     /// For each peer and each participant of the bridge: the times of the first and the last acknowledgement with which
     /// the peer has confirmed that it knows writers of that participant.
     known: HashMap<(ParticipantId, ParticipantId), (Time, Time)>,
+    /// The pairs in which the peer has forgotten the participant, with the time of the last confirmation.
     rediscovering: HashMap<(ParticipantId, ParticipantId), Time>,
     /// By a writer of the bridge and a remote reader.
     reports: HashMap<(Guid, Guid), Report>,
@@ -47,6 +48,7 @@ pub(crate) struct Acknowledgements {
 }
 
 impl Acknowledgements {
+    /// Records an acknowledgement of the bridge. Its `expected` is the first message that the reader still waits for.
     pub(crate) fn record_sent(&mut self, now: Time, sent: Acknowledgement) {
         if sent.expected > 0 && self.acknowledged.len() < MAX_ENTRIES {
             self.acknowledged.insert(sent.writer, (sent.expected - 1, now));

@@ -1,8 +1,11 @@
 //! Decides which nodes and endpoints on DDS get a proxy in the domain. Start at [`Imports::of`].
 //!
 //! An endpoint gets one if the rules and quotas allow it, and no Zenoh bridge already *shows* it (has a proxy for it).
-//! Both bridges show an endpoint only during a handover or a failover. A new endpoint first waits briefly for its
-//! participant's announcement, which names the endpoint's ROS node.
+//! Both bridges show an endpoint only during a handover, or during a failover, in which DDS replaces a silent Zenoh
+//! link. A new endpoint first waits briefly for its participant's announcement, which names the endpoint's ROS node.
+//!
+//! A `Key` identifies a node or endpoint of another robot in both bridges. `Exports` describes the local domain, and
+//! its field `shown` has the keys of the other bridges' proxies.
 
 use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
@@ -57,6 +60,7 @@ pub(crate) struct Import {
     pub(crate) key: Option<Key>,
 }
 
+/// One decision on the whole DDS graph. `nodes` and `endpoints` get proxies.
 #[derive(Default)]
 pub(crate) struct Imports {
     pub(crate) nodes: HashSet<NodeKey>,
@@ -130,7 +134,9 @@ impl Imports {
             let is_forwarded = options.dds.forward && !bridges.contains_key(&participant);
             Ok(NodeKey { participant, namespace, name, duplicate, is_forwarded })
         };
-        // `owners` maps each announced endpoint to the index of its node in `nodes`.
+
+        // Apply the rules to the announced nodes. `owners` maps each endpoint to the index of its node in `nodes`.
+        // `is_shown_bare`: the node gets a proxy even if none of its endpoints crosses.
         let (mut nodes, mut owners) = (Vec::new(), HashMap::new());
         for (id, announcement) in graph.announcements.iter().filter(|(id, _)| !is_own(id)) {
             let mut duplicates = HashMap::new();
@@ -142,7 +148,8 @@ impl Imports {
                 nodes.push((admit(*id, &node.namespace, &node.name, duplicate), is_shown_bare));
             }
         }
-        // Endpoints that already cross come first, so that a quota refuses the new ones.
+
+        // Decide on the endpoints. Those that already cross come first, so that a quota refuses the new ones.
         let (known, new): (Vec<_>, Vec<_>) =
             graph.endpoints.iter().partition(|(guid, _)| before.endpoints.contains_key(guid));
         for (guid, endpoint) in known.into_iter().chain(new) {
@@ -164,6 +171,7 @@ impl Imports {
                 imports.ignored.entry(topic).or_default().insert(*guid, why);
             }
         }
+
         // Add the nodes without a crossing endpoint, except those that a Zenoh bridge shows and those of DDS bridges.
         for (node, is_shown_bare) in nodes {
             match node {
@@ -198,6 +206,7 @@ impl Imports {
         }
     }
 
+    /// `None`: the node's participant is not a DDS bridge.
     fn key(&self, node: &NodeKey, kind: Kind, name: &str) -> Option<Key> {
         Some(handover::key(*self.bridges.get(&node.participant)?, kind, &full_name(&node.namespace, &node.name), name))
     }
@@ -213,6 +222,8 @@ impl Imports {
     fn leave_to_zenoh(&mut self, guid: Guid, key: Key, endpoint: Endpoint, inputs: &Inputs<'_>) -> Option<Ignored> {
         let Inputs { exports, failover, before, .. } = *inputs;
         let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
+        // Two bridges can carry one topic only if the source timestamps reveal duplicates. They do so for a writer that
+        // Zenoh fails to deliver (`is_needed`), and briefly for an endpoint that already has a proxy (`may_overlap`).
         let may_share = is_topic && self.timestamping_bridges.contains(&guid.participant());
         let may_fail_over = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
         let is_needed = may_fail_over && failover.writers.contains(&guid);

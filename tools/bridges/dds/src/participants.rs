@@ -40,6 +40,7 @@ struct Entry {
     own_node: Arc<DdsNode>,
     participant: Participant,
     id: ParticipantId,
+    /// The DDS graph as this participant has discovered it. `Views` merges those of all participants.
     view: Graph,
     /// The earliest time at which the participant may take nodes. `None`: it has warmed up.
     warm_at: Option<Time>,

@@ -1,7 +1,8 @@
 //! Connects the bridge's participants with their peers: at the start, and again after an interruption.
 //!
-//! A participant is replaced if it has lost its peers, or cannot use a new network address. Each new participant goes
-//! through a [`Startup`], and the user learns what the interruption may have cost.
+//! The bridge replaces a participant that misses a peer which its other participants see, that cannot use a new network
+//! address, or that a discovery server has forgotten. Each replacement goes through a [`Startup`]. The bridge also logs
+//! what an interruption may have cost.
 
 use crate::discovery::Graph;
 use crate::entity::{peer_name, ParticipantId};
@@ -76,6 +77,7 @@ impl Reconnection {
         let gone = before.endpoints.iter().filter(|(guid, _)| is_gone(*guid));
         self.interruptions
             .record_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
+        // Warn if an endpoint has returned, or is the counterpart of a mirror whose participant was replaced.
         for (guid, Import { endpoint, .. }) in &imports.endpoints {
             let is_new = !before.endpoints.contains_key(guid);
             let returned = is_new.then(|| self.interruptions.take_returned(*guid, endpoint)).flatten();
@@ -96,6 +98,7 @@ impl Reconnection {
     ) -> Result<bool> {
         let present = graph.participants();
         ACKNOWLEDGEMENTS.lock().expire(now(), &present);
+        // Each key is a peer, and the participant of the bridge that this peer has forgotten.
         let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
         resume_calls(&pairs.keys().map(|(peer, _)| *peer).collect(), imports, mirrors, routes);
         let mut is_newly_forgotten = false;

@@ -1,7 +1,8 @@
 //! Applies the content filters of a site before the depth, so that a rejected message never replaces an accepted one.
 //!
-//! The sender filters each message when it is published, whether or not the link has room. It keeps a queue of sequence
-//! numbers for each filter, and for each key if the type has keys. A message has to cross while it is in a queue.
+//! The sending bridge filters each message when it is published, whether or not the link has room. It keeps a queue of
+//! sequence numbers for each filter, and for each key if the type has keys. A message has to cross while it is in a
+//! queue. In a full queue, a new message *replaces* the oldest one. A *reader* is a remote subscription.
 //!
 //! A subscription writes its filter and a description of the type into a note in its domain. The subscription's bridge
 //! forwards the note, and the sender applies the filter to the serialized messages. So a bridge needs no type support.
@@ -70,6 +71,7 @@ impl FilterQueues {
     /// Filters the new messages into the queues, each of which keeps its last `newest` messages.
     pub(crate) fn read(&mut self, stream: &impl Stream, readers: &JoinPoints<Id>, newest: Option<u64>) -> Result<()> {
         self.passes_all = self.is_latched && newest.is_none();
+        // The depth applies to each key, so no message may be replaced while the keys are unknown.
         let lacks_keys = stream.is_keyed() && self.key_of.is_none();
         let depth = if lacks_keys { u64::MAX } else { newest.unwrap_or(u64::MAX) };
         let (head, mut message) = (stream.head(), Vec::new());
@@ -145,6 +147,7 @@ impl FilterQueues {
         limits: &Limits,
         out: &mut Vec<u8>,
     ) -> Result<Option<Peeked>> {
+        // `cursor.sequence` is the last message that was read or skipped. The history ends with `cursor.bound`.
         let (start, length) = (cursor.sequence.max(cursor.bound), out.len());
         // Skip ahead only after the history. Within it, the cursor has to count what the publisher has dropped.
         if cursor.sequence >= cursor.bound {
@@ -157,6 +160,7 @@ impl FilterQueues {
             cursor.drop_to(replaced.sequence);
             out.truncate(length);
         }
+        // The cursor has counted the messages that it skipped after `start` as dropped. Subtract the rejected ones.
         let passed = self.rejected.range(start + 1..).take_while(|rejected| **rejected <= cursor.sequence);
         let rejected = passed.filter(|rejected| !self.queued.contains_key(rejected)).count();
         cursor.dropped = cursor.dropped.saturating_sub(rejected as u64);

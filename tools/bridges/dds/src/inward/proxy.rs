@@ -5,9 +5,11 @@
 //! subscriptions recognize those messages by their numbers, and skip them. Where the newest message is all that a late
 //! joiner would get, the proxy can repeat that message without the writer.
 //!
-//! Each subscription has its own DDS reader, so [`Proxy::receive`] gets each message several times. [`PrimaryReaders`]
-//! picks the copy to publish. A *live* copy is for all subscriptions, any other only for latched ones. [`Incarnation`]
-//! detects a restarted writer, and [`LossAttribution`] decides which subscriptions count a loss.
+//! Each subscription has its own DDS reader, so [`Proxy::receive`] gets each message several times. A new message is
+//! published only from one of the [`PrimaryReaders`], which skip no message that another reader will still get. A
+//! *live* copy is for all subscriptions, any other only for latched ones. [`Incarnation`] detects a restarted writer.
+//! It also stores, for the writer's next proxy, what the subscriptions have received. [`LossAttribution`] decides which
+//! subscriptions count a loss. The numbers of messages are the DDS writer's sequence numbers.
 //!
 //! A subscription with bounds that rejoins may get only the newest message of the history, and logs that.
 
@@ -66,7 +68,7 @@ impl ProxySettings {
 
 pub(super) struct Proxy {
     node: Arc<Node>,
-    /// `None`: the writer is volatile, or is not forwarded.
+    /// Only with `--forward` and a latched writer: the proxy then keeps a history itself, and repeats no message.
     forwarded: Option<ForwardedHistory>,
     pub(super) local: ProxyPublisher,
     settings: ProxySettings,
@@ -87,11 +89,11 @@ pub(super) struct Proxy {
     deepest: u32,
     copies: Copies,
     best_effort_subscriptions: Vec<Gid>,
-    /// A message that a best-effort reader has received before the primary readers, and when.
+    /// A message that a best-effort reader has received before the primary readers, and when. Only for a warning.
     awaited: Option<(u64, Time)>,
     /// The last message that was published early, for best-effort subscriptions only.
     last_ahead: u64,
-    /// Since when a latched writer has sent only messages that are older than its newest one.
+    /// Since when a latched writer has sent only numbers below its highest: it resends its history, or has restarted.
     repeats_since: Option<Time>,
     losses: Losses,
     pub(super) warnings: Warnings,
@@ -233,6 +235,8 @@ impl Proxy {
         } else {
             self.repeats_since = None;
         }
+
+        // Decide whether this copy is published. Messages that a forwarded proxy has held back go first.
         let accepted = self.primary_readers.receive(reader, sequence);
         self.serve_best_effort(now, reader, info, &message);
         if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.primary_readers.first_volatile) {
@@ -245,8 +249,11 @@ impl Proxy {
                 self.deliver(now, reader, info, accepted, message);
             }
         }
+
+        // Store a time for the next proxy: the latched subscriptions that existed then have received all messages so
+        // far, or counted them as lost. `Time::default()` is before every subscription, and so stands for none.
         if self.local.has_waiting() {
-            // Record that no subscription is up to date, because the waiting messages are lost if the bridge dies now.
+            // Messages that wait for room are lost if the bridge dies now.
             self.incarnation.set_counted_at(Time::default());
         } else if sequence == self.incarnation.last() {
             let is_held = self.forwarded.as_ref().is_some_and(ForwardedHistory::is_holding);
@@ -265,6 +272,9 @@ impl Proxy {
         if self.primary_readers.is_overtaken(reader, sequence) {
             self.count(now, Traffic::dropped(1), "a new message has overtaken this part of a late joiner's history");
         }
+
+        // Count the gap, except the messages that the Zenoh bridge has published or counted. The `repeated` ones were
+        // handled by an earlier proxy, and count only for the subscriptions that have joined since.
         // A gap of a reliable writer with keys is no loss: newer messages with the same keys have replaced those.
         let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
         let lost = if has_replaced { 0 } else { lost };
@@ -273,6 +283,7 @@ impl Proxy {
         let mut undelivered = self.local.give_up(repeated, affected);
         undelivered += self.local.count_lost(lost - repeated);
         self.count(now, undelivered, UNDELIVERED);
+
         let is_late = self.settings.max_age.is_some_and(|max_age| {
             if is_new {
                 self.transit.may_be_too_late(now, wall(), source_timestamp, max_age)
@@ -285,6 +296,7 @@ impl Proxy {
         }
         let origin = self.incarnation.origin();
         let mut relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
+        // If both bridges carry the writer, they must give a message the same origin and number.
         if let Some(names) = &mut self.settings.names {
             let Some(named) = names.name(now, &self.local.endpoint().name, relayed, Duration::ZERO) else {
                 return self.count_lost(now, 1, "a newer message has come through Zenoh before them");
@@ -297,10 +309,12 @@ impl Proxy {
         let traffic = if is_late {
             Traffic::dropped(1)
         } else {
+            // Some subscriptions skip a repeated message, and volatile ones skip all history.
             let is_copy = !is_new || (!is_live && self.primary_readers.has_volatile());
             self.make_room(now, is_copy.then_some(message.0.len()));
             let affected = self.attribution.affected(sequence, accepted, self.primary_readers.has_volatile());
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
+            // All subscriptions have counted this loss, so `receive` must ignore a later live copy of the message.
             if affected == Affected::All && !is_live && traffic.messages == 0 && !self.local.has_waiting() {
                 self.attribution.record_ahead(sequence);
             }
@@ -405,6 +419,7 @@ impl Proxy {
     fn forward(&mut self, now: Time, sequence: u64, relayed: Relayed, message: Payload) {
         let Some(forwarded) = &mut self.forwarded else { return };
         let depth = depth_for(sequence, message.0.len());
+        // The first message shows how large the messages are. For large ones, create a publisher with a lower depth.
         if forwarded.record_message(sequence) && depth != MAX_DEPTH {
             match self.settings.local(&self.node, self.local.endpoint(), depth) {
                 Ok(shallower) => {
@@ -416,6 +431,7 @@ impl Proxy {
         }
         let first_live = self.primary_readers.first_volatile;
         let relayed = Relayed { is_history: first_live.is_none_or(|first| sequence < first), ..relayed };
+        // Until the volatile reader has received a message, it is not known whether this one is history or live.
         if first_live.is_none() && (self.primary_readers.has_volatile() || forwarded.is_holding()) {
             return forwarded.hold(now, relayed, message);
         }

@@ -57,6 +57,7 @@ pub(crate) trait Caller {
 
 struct ClientMirror {
     caller: Box<dyn Caller>,
+    /// Which of the client's requests this or an earlier bridge has written to DDS.
     sent: SentRequests,
     /// The client's numbers for its requests, by their numbers on DDS.
     unanswered: BTreeMap<i64, i64>,
@@ -91,7 +92,7 @@ fn give_up(call: &Call, reason: &str) -> Attempt {
 pub(crate) struct OutgoingCalls {
     /// By the GIDs of the local clients.
     mirrors: HashMap<Gid, ClientMirror>,
-    /// Grouped by their names in the domain.
+    /// The proxy services and their open calls, saved for the next bridge. A *group* is a service name in the domain.
     open: RecordedCalls<Guid>,
     /// The services that have returned after an interruption with calls pending, and when.
     returned: HashMap<Arc<str>, Time>,
@@ -146,7 +147,7 @@ impl OutgoingCalls {
         self.recover(|call| call.info.client == gid);
     }
 
-    /// Stops waiting for the responses to some calls. Each continues according to its [`Recovery`].
+    /// Marks some calls as unsent again. `send_requests` then handles each according to its [`Recovery`].
     fn recover(&mut self, is_concerned: impl Fn(&Call) -> bool) {
         let calls: Vec<_> = self.open.services.open_calls().filter(|call| is_concerned(call)).map(Call::id).collect();
         for call in calls {
@@ -169,6 +170,7 @@ impl OutgoingCalls {
         let name = &*endpoint.name;
         let is_first = self.service(name).is_none();
         self.open.add(now, name, guid, node, endpoint, on_request)?;
+        // Calls may have waited while no service had this name. Let the new proxy respond to their clients.
         if is_first {
             for call in self.open.services.unsent_calls().filter(|call| *call.group == *name) {
                 if let Some(proxy) = self.open.services.forwarder(name) {
@@ -212,6 +214,7 @@ impl OutgoingCalls {
         self.await_other_server(now, name);
     }
 
+    /// Gives a server `RESEND_DELAY` to answer the open goals to this name. After that, `expire` recovers them.
     fn await_other_server(&mut self, now: Time, name: &str) {
         let goals = self.open.services.open_calls().filter(|call| is_goal_to(name, call));
         self.pending_goals.extend(goals.map(|call| (call.id(), now + RESEND_DELAY)));
@@ -258,7 +261,8 @@ impl OutgoingCalls {
                 due = least([due, Some(ready)]);
                 return Attempt::Later;
             }
-            // Only a repeatable request is sent twice or late. Otherwise a goal is answered here, and the rest fail.
+            // Only a repeatable request (for a result, or to cancel one goal) is sent twice or late. Otherwise the
+            // bridge answers a goal itself: as accepted if the server may have it, or as rejected. Other calls fail.
             let was_sent = call.first_sent.is_some() && mirror.sent.may_include(&call.info);
             let response = match call.recovery() {
                 Recovery::Repeat => return mirror.send(call),

@@ -51,7 +51,7 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// Sends a frame that overtakes all queued messages.
+    /// Sends a frame that overtakes all queued messages. The answer to a probe of the UDP path is a datagram itself.
     pub(crate) fn answer(&self, to: Site, feed: Id, round: u32, body: FrameBody) {
         let lane = if feed == frame::UDP_PROBE { Lane::Datagram } else { Lane::Urgent };
         self.send(to, feed, Transmit { lane, ..Transmit::urgent(round, body) }, Priorities::fixed(Priority::DataHigh));
@@ -59,7 +59,7 @@ impl Outbox {
 
     pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, priorities: Priorities) {
         let Transmit { round, body, extension, payload, lane } = transmit;
-        // Datagrams overtake all queued messages, so a topic of low priority must not use them.
+        // Datagrams overtake all queued messages, so a topic of low priority (a high number) must not use them.
         let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(body, FrameBody::Entries(_));
         let lane = if is_low { Lane::Short } else { lane };
         let frame = Frame { from: self.site, feed, round, body, extension };

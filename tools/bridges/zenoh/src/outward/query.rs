@@ -23,7 +23,8 @@ use zenoh_buffers::{ZBuf, ZSlice};
 /// The time-out of a query for an action's result. The request is then sent again.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 
-/// The thread that is passing a request to Zenoh. If that thread ends the query, Zenoh had no route and sent nothing.
+/// Detects a request for which Zenoh has no route. Zenoh then sends nothing, and drops the `Query` in the calling
+/// thread before `send` returns. A `Sender` exists only during `send`, so `Query::drop` can recognize that case.
 struct Sender {
     thread: ThreadId,
     has_no_route: AtomicBool,
@@ -111,6 +112,7 @@ impl Query {
             }
             Err(error) => {
                 let reason = error.payload().try_to_string().unwrap_or_default();
+                // An error ends the call. A request for an action's result stays open, unless the result is too long.
                 let is_answered = !asks_for_result(key) || reason == TOO_LONG;
                 if is_answered && reason != ALREADY_ANSWERED {
                     warn_of_no_response(key, &reason.escape_debug().to_string());
