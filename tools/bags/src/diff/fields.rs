@@ -86,6 +86,7 @@ impl<'w> Walk<'w> {
 
     /// Fields are paired by name, because the two bags may have different versions of a type.
     fn message(&mut self, a: &'w Fields<'_>, b: &'w Fields<'_>, limit: Limit) {
+        // `Named`: the user has given a tolerance for this field or an enclosing one. `General` applies only to floats.
         if let (Limit::Named(_), Some(first), Some(second)) = (limit, shapes::time(a), shapes::time(b)) {
             let seconds = |nanoseconds: i128| Value::Float(nanoseconds as f64 / 1e9);
             let amount = (first - second).abs() as f64 / 1e9;

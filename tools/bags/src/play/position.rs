@@ -18,10 +18,11 @@ pub(super) struct Message {
 }
 
 pub(super) struct Position {
-    /// `None`: the first message has not been read yet.
+    /// Maps the log times of the bag to real time. `None`: the first message has not been read yet.
     pub(super) schedule: Option<Schedule>,
-    /// Set while a new round waits for its first message. The inner value is the round's start time, if known.
+    /// Set while a new round waits for its first message. The inner value is the round's first log time, if known.
     pub(super) begin: Option<Option<u64>>,
+    /// The real time at which the last round has started, or will start.
     begun: Instant,
     pub(super) next: Option<Message>,
     /// The requests that the player currently follows.

@@ -40,6 +40,7 @@ pub(super) struct Found {
 
 pub(super) struct NewTopic {
     pub(super) topic: Topic,
+    /// How the recorder subscribes to the topic.
     pub(super) tap: TapOptions,
     /// Why the bag has no definition of the type.
     pub(super) warning: Option<String>,
@@ -69,6 +70,7 @@ pub(super) struct Discovery {
     misses: RecentLosses,
     seen: SeenTopics,
     definitions: Definitions,
+    /// The QoS profiles with which a player has to publish the recorded topics.
     pub(super) offers: Offers,
     has_scanned: bool,
     /// The graph has changed since the last scan.
@@ -136,6 +138,7 @@ impl Discovery {
         for topic in found {
             join(topic);
         }
+        // Publishers that have ended may be freed only now, after `join` has subscribed to their topics.
         self.first_messages.release();
         Ok(())
     }

@@ -2,6 +2,9 @@
 //!
 //! Latched messages are written again at the start of each file or snapshot. Those that arrive during a pause, or
 //! before the first `/clock` message, *wait* until the recorder writes again.
+//!
+//! `take` appends a message to the MCAP chunk that is being filled. `accept` then keeps it there, or removes it again.
+//! The *log time* (`Stamp::received`) orders the bag. An *episode* is a period in which the clock was not set back.
 
 use super::clock::{wall_time, LogClock};
 use super::latched::{EarlierLatched, Latched, LatchedHistory};
@@ -17,7 +20,7 @@ use shoal_client::Tap;
 use shoal_rmw::tools::Origin;
 use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Result};
 
-/// The recorder's view of a topic. It receives from all publishers, and no publisher waits for it.
+/// The recorder's view of a topic. Its `tap` has the subscriptions: they read all publishers, and make none wait.
 pub(super) struct RecordedTopic {
     pub(super) key: TopicKey,
     pub(super) tap: Tap,
@@ -31,7 +34,7 @@ pub(super) struct RecordedTopic {
     /// The topic has had a publisher behind a bridge.
     pub(super) is_bridged: bool,
     latched: LatchedHistory,
-    /// The latched messages at earlier times, for snapshots, which begin in the past.
+    /// The latched messages at earlier times. A snapshot (a bag of the messages kept in memory) begins in the past.
     earlier: EarlierLatched,
     /// How many latched messages have arrived. Those numbered `latched_written` or higher still wait to be written.
     latched_count: u64,
@@ -136,7 +139,7 @@ impl RecordedTopic {
         Ok(Some(Message { received, episode, is_latched, publisher: info.gid, origin, stamp }))
     }
 
-    /// Adds a message to `chunk` that had to wait for its episode.
+    /// Adds a message to `chunk` that was taken while the recorder was still writing an earlier episode.
     pub(super) fn add_postponed(&self, message: &mut Message, data: &[u8], chunk: &mut Chunk) {
         message.stamp.received = message.stamp.received.max(self.last_logged);
         chunk.add_copy(message.stamp, data);
@@ -156,7 +159,7 @@ impl RecordedTopic {
                 data: output.chunk.newest().into(),
             };
             if is_written && self.latched_written < self.latched_count {
-                // The latched messages from before the first `/clock` message come first.
+                // Latched messages from before the first `/clock` message still wait. Move this message after them.
                 output.chunk.drop_newest();
                 self.write_waiting_latched(output, clock.first().unwrap_or(message.stamp.received));
                 latched.write(&mut output.chunk, message.stamp.received);

@@ -83,10 +83,11 @@ fn hops_to<'a>(output: Endpoint<'a>) -> Vec<Hop<'a>> {
     let hop = |input: Endpoint<'a>| {
         let Response { delay, is_in_callback } =
             output.timing()?.response(output.timeline_id(), input.timeline_id())?;
-        let is_own = |end: Endpoint<'_>| end.detail.node == output.detail.node;
-        let is_heartbeat = input.domain.endpoints(Kind::Publisher, &input.detail.name).any(is_own);
-        let is_stream = is_own(input) && input.received().taken > 0 && !is_heartbeat;
-        let in_queue = if is_in_callback || is_stream { input.received().age? } else { return None };
+        let is_of_node = |end: Endpoint<'_>| end.detail.node == output.detail.node;
+        // A topic that the node also publishes is taken to be a heartbeat, and not a source of its data.
+        let is_heartbeat = input.domain.endpoints(Kind::Publisher, &input.detail.name).any(is_of_node);
+        let is_active = is_of_node(input) && input.received().taken > 0 && !is_heartbeat;
+        let in_queue = if is_in_callback || is_active { input.received().age? } else { return None };
         Some(Hop { input, output, in_queue, in_node: delay, is_in_callback })
     };
     output.domain.all(Kind::Subscription).filter(is_data).filter_map(hop).collect()

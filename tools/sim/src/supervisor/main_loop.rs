@@ -1,4 +1,7 @@
 //! The main loop of a run: it gives threads their turns, advances the virtual clock, and shuts the processes down.
+//!
+//! A thread that makes an intercepted call sleeps until the supervisor answers in that thread's turn. *Arrivals* are
+//! the threads with a new call. An *unscheduled* thread runs or sleeps outside of the schedule, until its next call.
 
 use super::deadlocks::SEARCH_PERIOD;
 use super::members::ThreadState;
@@ -73,6 +76,7 @@ impl MainLoop<'_> {
 
     /// Fires the timers, and checks whether the run has to end. Returns false if all processes have to be killed.
     fn handle_due_events(&mut self) -> bool {
+        // A run that records stacks ends at a hang, because recording runs the threads outside of the schedule.
         if self.hangs() {
             if let Some(stacks) = &mut self.server.operations.stacks {
                 stacks.record_hang(&self.world);
@@ -80,6 +84,7 @@ impl MainLoop<'_> {
             }
         }
         self.server.timers.fire(&self.world, &mut self.server.signals);
+        // The time for which threads were delayed on purpose. It extends the watchdog's limit, but not `--timeout`.
         let held = self.server.operations.holds.total;
         if self.ending.is_none() {
             if self.world.command_status.is_some() {
@@ -124,6 +129,7 @@ impl MainLoop<'_> {
         if self.world.follows_real_time() || !unscheduled.is_empty() {
             return self.pass_real_time(until, &unscheduled);
         }
+        // Unless this is a new standstill, jump to `until`, or to the next search for deadlocks if that is earlier.
         let is_anything_due = self.server.timers.next_expiry().min(self.timed_options.next_kill()) != NEVER;
         let was_reported = self.server.operations.deadlocks.is_at_a_standstill;
         if self.ending.is_none() && !is_anything_due && !was_reported && self.world.scheduler.is_stuck() {

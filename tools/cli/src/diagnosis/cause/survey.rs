@@ -1,4 +1,5 @@
-//! Collects the findings of all causes, for one topic or service and for a whole domain.
+//! Runs the checks of the sibling modules on one topic or service, or on a whole domain. Each check returns *findings*:
+//! sentences for the user, each with a `Verdict` on whether the messages arrive. A worse verdict is greater.
 
 use super::topic::{Topic, TopicKind};
 use super::{calls, clock, delivery, duplicates, ended, logging, quiet, replay, tf, Cause};
@@ -16,6 +17,7 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     if topic.name == CLOCK {
         found.extend(replay::missing_clock(topic.domain, |node| topic.readers.iter().any(|end| end.node() == node)));
     }
+    // `absence` reports a side without endpoints, or with a dead node. Background topics include the built-in ones.
     let absence = topic.absence(is_asked);
     if is_asked || !topic.is_background() {
         // If only tools subscribe, the missing subscriber matters less than a silent publisher. Give the publisher's

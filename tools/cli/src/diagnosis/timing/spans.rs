@@ -1,6 +1,7 @@
 //! Turns the events of a thread into the spans of time in which it has worked. Executors do not log the end of a
-//! callback, so it is inferred from the next event. A round is a take or wait, with the events up to the next one. This
-//! is the only code that knows how executors behave:
+//! callback, so it is inferred from the next event. A *round* is a take or wait, with the events up to the next take or
+//! wait. A wait is a `Step::Wait` if nothing is ready, a `Find` if something is, and a `Poll` if its timeout is zero.
+//! This is the only code that knows how executors behave ("unseen": no event shows the end):
 //!
 //! | executor | the callback that follows a take ends | tried with |
 //! |---|---|---|
@@ -107,6 +108,7 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
 fn add_round(spans: &mut Vec<Span>, round: &[Event], mut end: RoundEnd, waiting: Waiting) {
     let round = Vec::from_iter(round.iter().filter(|event| event.step != Step::Both).copied());
     let Some(first) = round.first() else { return };
+    // A take or poll begins work. After another wait, the thread works only from its next event on.
     let (work, steps) = match first.step {
         Step::Take => (Work::Callback(first.subject), &round[..]),
         Step::Poll => (Work::Other, &round[..]),
@@ -120,6 +122,7 @@ fn add_round(spans: &mut Vec<Span>, round: &[Event], mut end: RoundEnd, waiting:
         tail = Some(span(Work::Other, &[last], end.time, false, end.is_open));
         end = RoundEnd { time: last.time, is_open: false, may_sleep: false, lacks_time: false, ..end };
     }
+    // `is_busy`: the thread has worked until `end.time`. If a trigger ends the work earlier, the rest is other work.
     let is_busy = waiting == Waiting::Alone && !end.may_sleep && !end.lacks_time;
     if let Some(last) = signalled_end(steps, waiting) {
         spans.push(span(work, &steps[..last], steps[last].time, true, false));
@@ -146,6 +149,8 @@ fn span(work: Work, steps: &[Event], end: u64, has_exact_time: bool, is_open: bo
 /// The position of the trigger with which the executor has ended the work that begins with `steps[0]`.
 fn signalled_end(steps: &[Event], waiting: Waiting) -> Option<usize> {
     let is_trigger = |event: &&Event| event.step == Step::Trigger;
+    // `guard` is a trigger of the executor's guard condition, and the search starts at `first`. With several threads,
+    // `guard` is the round's last trigger. With rclpy it directly follows the take, and its next trigger is the end.
     let (guard, first) = if waiting == Waiting::InTurns {
         (steps.iter().rfind(is_trigger)?, 1)
     } else if steps[0].step == Step::Take {
