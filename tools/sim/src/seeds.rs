@@ -125,7 +125,7 @@ impl Search<'_> {
         let mut failing = Vec::new();
         loop {
             if running.is_empty() {
-                // A failing seed has to be repeated alone, so no seed starts while `failing` has an entry.
+                // A failing seed has to be repeated alone, so no new seed starts while `failing` has an entry.
                 failing.sort_by_key(|trial: &Trial| trial.plan.seed);
                 failing.drain(..).try_for_each(|trial| self.add_failure(trial))?;
             }

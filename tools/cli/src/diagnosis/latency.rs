@@ -84,7 +84,7 @@ fn hops_to<'a>(output: Endpoint<'a>) -> Vec<Hop<'a>> {
         let Response { delay, is_in_callback } =
             output.timing()?.response(output.timeline_id(), input.timeline_id())?;
         let is_of_node = |end: Endpoint<'_>| end.detail.node == output.detail.node;
-        // A topic that the node also publishes is taken to be a heartbeat, and not a source of its data.
+        // A topic that the node also publishes is taken to be a heartbeat, unless its callback publishes the output.
         let is_heartbeat = input.domain.endpoints(Kind::Publisher, &input.detail.name).any(is_of_node);
         let is_active = is_of_node(input) && input.received().taken > 0 && !is_heartbeat;
         let in_queue = if is_in_callback || is_active { input.received().age? } else { return None };

@@ -174,7 +174,7 @@ impl Meter {
             // Read the clock first, so that the time spent on reading the rings does not count as silence.
             let now = Deadline::now().nanos();
             let senders = Vec::from_iter(publishers.iter().map(|publisher| view.sender(publisher)));
-            // Find the subscription with the oldest messages. Only takes within the last `MIN_SPAN` count.
+            // Find the subscription with the oldest messages. Takes before the last `MIN_SPAN` do not count.
             let since = self.start.max(now.saturating_sub(MIN_SPAN));
             let mut ages = Vec::new();
             let mut has_reader = false;

@@ -1,6 +1,6 @@
 //! Counts the passes (*hits*) through [preemption points](crate::protocol::preemption): code locations at which the
 //! supervisor can *hold* a thread, that is, delay it or run another thread first. The supervisor is asked only about
-//! hits that the seed has drawn at random, or that an option or a replay names (*watched* hits).
+//! hits that the seed has drawn at random, or that are *watched* for an option, a replay or the recording of stacks.
 
 use crate::protocol::{directive, preemption, request};
 use crate::supervisor::{ask, page};

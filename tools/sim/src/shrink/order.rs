@@ -1,8 +1,8 @@
 //! Finds the operations whose order in the failing run differs from that in the undisturbed run, in which no seed
 //! delays anything. For example, a talker now publishes before the listener has subscribed.
 //!
-//! A [`Point`] names the same operation in both runs: `who` is the node or program, and `what` the topic or service.
-//! An [`Event`] is a point with the time at which one run has reached it.
+//! A [`Point`] names the same operation in both runs: `who` is the node or program, and `what` is often a topic.
+//! An [`Event`] is a point with its time in one run, after any delay.
 
 use crate::error::Error;
 use crate::folders::OPERATIONS_FILE;
@@ -59,8 +59,8 @@ fn operations_of(trial: &Trial) -> Result<Vec<Event>, Error> {
     Ok(events)
 }
 
-/// Finds the pairs `(a, b)` of one group in which `a` comes before `b` in the `failing` run, but after `b` in the
-/// `usual` one. `early` selects the `a`, and `late` the `b`. Each `b` is listed once, with its first `a`.
+/// Finds the pairs `(a, b)` of one group in which `a` comes after `b` in the `usual` run, but before or without `b` in
+/// the `failing` one. `early` selects the `a`, and `late` the `b`. Each `b` is listed once, with its first `a`.
 fn reorderings<'a>(failing: &'a [Event], usual: &'a [Event], early: Group, late: Group) -> Vec<(&'a Event, &'a Point)> {
     let positions: HashMap<_, _> = usual.iter().enumerate().map(|(index, event)| (&event.point, index)).collect();
     // The candidates for `b` that the failing run has not reached yet, by group and by position in the usual run.

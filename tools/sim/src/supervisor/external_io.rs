@@ -50,8 +50,8 @@ impl<'a> ExternalIo<'a> {
         if is_bind != 0 && !matches!(self.network, Network::Own { .. }) {
             self.fixed_ports.extend(address.map(|address| address.port()));
         }
-        // In its own network namespace, a run that needs the outside fails with `NeedsHost`, and is restarted on the
-        // host's network. There it takes the lock before it uses an address that a parallel run could use too.
+        // With `may_leave`, a run that needs the outside fails with `NeedsHost`, and is restarted on the host's
+        // network. There it takes the lock before it uses an address that a parallel run could use too.
         match self.network {
             Network::Own { may_leave: true } => {
                 let outside = match address {

@@ -175,7 +175,7 @@ pub fn recheck(world: &mut World, pid: Pid) {
     }
 }
 
-/// Wakes a waiter if its first word has changed. A waiter for a priority-inheriting lock gets that lock if it is free.
+/// Wakes a waiter if a thread's end has changed its first word, or gives it its priority-inheriting lock if it is free.
 fn recheck_thread(world: &mut World, id: ThreadId) {
     let Some(Awaited::Futex { keys, .. }) = world.scheduler.cause(id) else { return };
     let key = keys[0];

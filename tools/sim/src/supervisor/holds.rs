@@ -2,7 +2,7 @@
 //! a seed. A thread can be held before an operation, such as a publish, or at a preemption point, such as a lock.
 //!
 //! A *hit* is one pass through a preemption point. The preloaded library gives each hit a random *ticket*, and reports
-//! only the hits that an option or the replay names (*watched*), or whose ticket is below the `chance` (*drawn*).
+//! only the hits that are *watched* (for an option, the replay or `stacks`), or *drawn* (the ticket is below `chance`).
 
 use super::world::World;
 use crate::error::Error;

@@ -1,5 +1,5 @@
 //! Records the stacks of threads, in the run that explains a failure. `--shrink` reads them to show where a thread was
-//! *held* (delayed on purpose by the simulation), and what the other threads ran meanwhile.
+//! *held* (switched out or delayed on purpose), and what the other threads ran meanwhile.
 //!
 //! Each thread sends its own stack with `request::STACK`, when the supervisor's answer to its previous request (a
 //! *directive*) asks for that. In a run that hangs, `STACK_SIGNAL` asks for it.

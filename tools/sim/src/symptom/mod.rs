@@ -59,7 +59,7 @@ impl Baseline {
         Symptom::of(output, &BTreeSet::new()) == self.symptom && !self.has_new_failed_test(output)
     }
 
-    /// The symptom of a run with a seed. Tests that also fail without a seed count only if no other test has failed.
+    /// The symptom of a run. Tests that also fail without a seed count only if no other test has failed.
     pub fn symptom_of(&self, output: &Digest) -> Symptom {
         let whole = Symptom::of(output, &BTreeSet::new());
         let have_failed_tests = whole.names_a_test && self.symptom.names_a_test;
@@ -97,8 +97,8 @@ impl Symptom {
             let own = report.clone().find(|(kind, _)| *kind == wanted && is_error);
             own.or(suspects.iter().find(|(kind, line)| *kind == wanted && is_new(&line))).map(|(_, line)| line)
         };
-        // The symptom has the first line of each of these kinds. Failing that, it has a line with a word such as
-        // "error", or else the last line that is not usual.
+        // The symptom has the first line of each of these kinds. Failing that, and unless a signal has ended the
+        // command, it has a line with a word such as "error", or else the last line that is not usual.
         let kinds = [LineKind::Program, LineKind::FailedTest, LineKind::Error, LineKind::Detail];
         let mut lines = Vec::from_iter(kinds.into_iter().filter_map(first));
         if lines.is_empty() && status < KILLED {

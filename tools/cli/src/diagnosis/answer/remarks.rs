@@ -1,5 +1,5 @@
 //! Measured numbers that qualify a "Yes" of `shoal why`: the messages arrive, but late, or from several publishers.
-//! Healthy robots have such numbers too, so only a user who names the topic or service gets these findings.
+//! Healthy robots have such numbers too, so only a user who names the topic, service or node gets these findings.
 //!
 //! A `Hop` is a node on the data's way to the topic, with the subscription (`input`) and the publisher (`output`) that
 //! the data passes. `starvation` explains a delay by a thread that mostly waits for a CPU.

@@ -205,7 +205,7 @@ impl<'a> Topic<'a> {
             }
             ReaderState::Slow if self.is_background() => self.name.ends_with("/feedback"),
             _ if self.is_background() => false,
-            // Report a long wait only if work other than the reader's own callback is known to keep its thread busy.
+            // A long wait is notable only if work other than the reader's callback is known to keep its thread busy.
             ReaderState::Late | ReaderState::TakesNewest => {
                 stages
                     .dominant_work

@@ -209,7 +209,7 @@ impl Stages {
     }
 
     fn state_without_backlog(&self, has_skipped: bool) -> ReaderState {
-        // The cause of a wait is known: the thread gets no CPU, or its work was timed exactly.
+        // The cause of a wait is known: the thread mostly waits for a CPU, or its work was timed exactly.
         let is_explained = self.is_starved || self.dominant_work.is_some_and(|work| work.has_exact_time);
         if self.has_expired {
             ReaderState::Expired

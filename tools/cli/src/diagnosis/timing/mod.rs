@@ -6,7 +6,7 @@
 //!
 //! An event's `subject` is that index for a take or a send, and identifies the wait set for a wait. A *reader* is a
 //! subscription, service or client. A *pool* is the threads of a multi-threaded executor, which share one wait set.
-//! `from` and `now` are the start and the end of the measurement, in ns of CLOCK_MONOTONIC.
+//! `Timing::new` gets the start (`from`) and the end (`now`) of the measurement, in ns of CLOCK_MONOTONIC.
 
 mod spans;
 

@@ -108,7 +108,7 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
 fn add_round(spans: &mut Vec<Span>, round: &[Event], mut end: RoundEnd, waiting: Waiting) {
     let round = Vec::from_iter(round.iter().filter(|event| event.step != Step::Both).copied());
     let Some(first) = round.first() else { return };
-    // A take or poll begins work. After another wait, the thread works only from its next event on.
+    // A take or poll begins work. After a `Wait` or `Find`, the thread works only from its next event on.
     let (work, steps) = match first.step {
         Step::Take => (Work::Callback(first.subject), &round[..]),
         Step::Poll => (Work::Other, &round[..]),
