@@ -222,8 +222,8 @@ impl Imports {
     fn leave_to_zenoh(&mut self, guid: Guid, key: Key, endpoint: Endpoint, inputs: &Inputs<'_>) -> Option<Ignored> {
         let Inputs { exports, failover, before, .. } = *inputs;
         let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
-        // Two bridges can carry one topic only if the source timestamps reveal duplicates. They do so for a writer that
-        // Zenoh fails to deliver (`is_needed`), and briefly for an endpoint that already has a proxy (`may_overlap`).
+        // Two bridges can carry one topic only if the source timestamps reveal duplicates. Both carry a writer that
+        // Zenoh fails to deliver (`is_needed`), and briefly an endpoint that already has a proxy (`may_overlap`).
         let may_share = is_topic && self.timestamping_bridges.contains(&guid.participant());
         let may_fail_over = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
         let is_needed = may_fail_over && failover.writers.contains(&guid);

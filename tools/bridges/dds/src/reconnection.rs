@@ -1,8 +1,8 @@
 //! Connects the bridge's participants with their peers: at the start, and again after an interruption.
 //!
 //! The bridge replaces a participant that misses a peer which its other participants see, that cannot use a new network
-//! address, or that a discovery server has forgotten. Each replacement goes through a [`Startup`]. The bridge also logs
-//! what an interruption may have cost.
+//! address, or that a discovery server has forgotten and nothing uses. The first participants and each replacement go
+//! through a [`Startup`]. The bridge also logs what an interruption may have cost.
 
 use crate::discovery::Graph;
 use crate::entity::{peer_name, ParticipantId};
@@ -77,7 +77,7 @@ impl Reconnection {
         let gone = before.endpoints.iter().filter(|(guid, _)| is_gone(*guid));
         self.interruptions
             .record_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
-        // Warn if an endpoint has returned, or is the counterpart of a mirror whose participant was replaced.
+        // Warn if an endpoint has returned, or is the counterpart of a mirror lost in a restart or a replacement.
         for (guid, Import { endpoint, .. }) in &imports.endpoints {
             let is_new = !before.endpoints.contains_key(guid);
             let returned = is_new.then(|| self.interruptions.take_returned(*guid, endpoint)).flatten();

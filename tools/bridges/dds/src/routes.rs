@@ -64,7 +64,7 @@ impl Routes {
     }
 
     /// Sends the waiting requests of local clients to DDS, and saves the open calls if that is due. `newest_reader` is
-    /// when the bridge last created a DDS reader. Returns when to call again.
+    /// when the bridge last created a reader for a topic that DDS nodes use. Returns when to call again.
     pub(crate) fn send_requests(&mut self, newest_reader: Time) -> Option<Time> {
         least([self.send_unless_held(newest_reader), self.outgoing_calls.save_if_due(now())])
     }

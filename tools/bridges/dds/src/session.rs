@@ -46,7 +46,7 @@ const UNCHECKED_TYPES: &str = "its publishers have no type hashes, so the bridge
 
 const TWO_FORWARDERS: &str = "If that is the same node, its messages arrive twice: give --forward to only one bridge";
 
-/// The note (a file in the domain) of a bridge with `--forward`. The other DDS bridges then keep histories for it.
+/// The note (a file) of a bridge with `--forward`. The other DDS bridges of the domain then keep histories for it.
 const FORWARDS: &str = "forwards";
 
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.

@@ -221,7 +221,7 @@ impl Bridge {
             if self.needs_sync && self.next_sync <= Instant::now() {
                 self.sync_graph()?;
             }
-            // Each step returns when it has to run again. The loop sleeps until the earliest of these times.
+            // Most steps return the time of their next run. The loop sleeps until the earliest of these times.
             let routes = self.handle_events();
             if self.network.reconcile_at.take_if(|at| *at <= Instant::now()).is_some() {
                 self.reconcile_proxies();

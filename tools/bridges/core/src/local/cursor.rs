@@ -49,7 +49,7 @@ pub struct Cursor {
     pub dropped: u64,
     /// How many messages of each key the history has. 0: the history is not read by key.
     key_history: u64,
-    /// `end` has already returned the end of the stream, and `End::Left`.
+    /// Whether `end` has already returned the end of the stream, and whether it has returned `End::Left`.
     has_ended: bool,
     has_left: bool,
 }

@@ -112,7 +112,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             self.write();
         }
         self.record_change(now);
-        // How far an earlier bridge has taken the group's requests. `None`: no earlier bridge has offered the group.
+        // How far an earlier bridge has taken the group's requests. `None`: none offered it, or it was taken over.
         let point = self.inherited.take_group(group);
         let may_be_awaited = matches!(action::service_of(group), Some(GET_RESULT | CANCEL_GOAL));
         // Clients may have earlier requests to pick up, if a previous bridge offered the group or a goal is running.

@@ -136,8 +136,8 @@ impl DdsWriter {
         }
     }
 
-    /// Which hosts get long datagrams, and which readers get a heartbeat at once. A host gets long datagrams only if
-    /// the links of all its readers have low latency and count as free of losses.
+    /// Which hosts get long datagrams, and which readers get a heartbeat at once. A remote host gets long datagrams
+    /// only if the links of all its readers have low latency and count as free of losses.
     fn good_links(&self, now: Time, length: usize, readers: &[Guid]) -> GoodLinks {
         let mut good = GoodLinks::default();
         let (lossless, others): (Vec<_>, Vec<_>) = readers.iter().partition(|it| self.deliveries.is_lossless(now, it));

@@ -1,6 +1,6 @@
 //! Decides which subscriptions count a message as lost if the proxy of a DDS writer cannot publish it.
 //!
-//! Each local subscription has its own DDS reader, to which a latched writer resends its history. Suppose that a map
+//! Each latched subscription has its own DDS reader, to which a latched writer resends its history. Suppose that a map
 //! exceeds a quota, and subscription A has counted it as lost. When B joins, the map arrives and is lost again, but A
 //! must not count it twice. So a resent message counts only for the latched subscriptions that joined after it was
 //! first sent ([`Affected::JoinedAfter`]). The same holds for a history that a new proxy gets again. A proxy can store

@@ -68,7 +68,7 @@ impl ProxySettings {
 
 pub(super) struct Proxy {
     node: Arc<Node>,
-    /// Only with `--forward` and a latched writer: the proxy then keeps a history itself, and repeats no message.
+    /// Only for a latched writer that is forwarded: the proxy then keeps a history itself, and repeats no message.
     forwarded: Option<ForwardedHistory>,
     pub(super) local: ProxyPublisher,
     settings: ProxySettings,

@@ -222,7 +222,7 @@ impl Topic {
         Ok(())
     }
 
-    /// Starts at the time `since` with each publisher that matches only this relay, and of which nothing was written.
+    /// Starts at `since` with each volatile publisher that matches only this relay, and of which nothing was written.
     fn go_back(&mut self, relay: RelayId, since: Time) {
         for publication in self.outbound.publications.values_mut() {
             if publication.publisher.join_points.keys().eq([&relay]) && !publication.has_written {

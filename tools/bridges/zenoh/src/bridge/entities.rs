@@ -225,7 +225,7 @@ impl Bridge {
             if may_recover && !gets_qos {
                 self.network.reconcile_at = least([self.network.reconcile_at, Some(Instant::now() + TICK)]);
             }
-            // `entity.node` is set while this bridge has the proxy. So either two bridges have a proxy, or none has.
+            // `entity.node` is set while this bridge has the proxy. A change is due if two bridges have one, or none.
             let changes_bridge = is_elsewhere == entity.node.is_some();
             if changes_bridge || ((gets_hash || gets_qos) && !is_elsewhere) {
                 changed.push(key.clone());

@@ -128,7 +128,7 @@ impl RemotePublisher {
         losses::warn(now(), &local.endpoint().name, &text);
     }
 
-    /// Counts the gaps before and between the messages that `order` has released as lost, and then publishes them.
+    /// Publishes the messages that `order` has released, after counting the gaps before and between them as lost.
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
         let Target { proxy, counter, max_age, is_strict, watermarks } = &self.target;
         if self.last.is_none() {

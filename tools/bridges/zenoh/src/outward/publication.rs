@@ -423,7 +423,7 @@ impl Publication {
             Transport::Samples(sender) => has_left && sender.cursor.sequence >= head,
         };
         // The publisher need not keep the messages that KEEP_LAST would drop anyway, even while the link is down.
-        // But it keeps all of them while the feed is waiting for its first answer.
+        // But it keeps all of them while the feed is waiting for its first answer, for up to a second.
         let replaced = match (&mut self.transport, self.local.ring(relays)) {
             (Transport::Feed(_, feed), _) if feed.starting_for(now()).is_some() => 0,
             (Transport::Feed(_, feed), Some(ring)) => feed.replaced(&ring, &self.local.join_points, self.limits.newest),

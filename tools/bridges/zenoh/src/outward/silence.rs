@@ -4,8 +4,8 @@
 //! A missing receipt proves nothing, because a long message may be on its way. So the site first gets an urgent probe
 //! over TCP, and then probes over UDP while that is unanswered. TCP backs off exponentially during a dropout, so
 //! datagrams get through first, and the feeds then use UDP until TCP has caught up. The probes go from end to end, so
-//! they detect a dropout on any link of the path. A probe is a frame for the dummy feed `TCP_PROBE` or `UDP_PROBE`. Its
-//! field `round` carries the probe's ID, which the answer repeats.
+//! they detect a dropout on any link of the path. A probe is a frame for the dummy feed `TCP_PROBE` or `UDP_PROBE`. The
+//! field `round` carries a UDP probe's ID, which the answer repeats.
 
 use crate::format::frame::{Id, Site, TCP_PROBE, UDP_PROBE};
 use shoal_bridge_core::time::Time;

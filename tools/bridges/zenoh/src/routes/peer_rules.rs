@@ -46,7 +46,7 @@ pub(crate) fn filters(view: &View, links: &Arc<Links>) -> Filters {
 impl PeerRules {
     fn permit(&mut self, direction: Direction, subject: Subject<'_>) -> bool {
         match subject {
-            // Liveliness tokens announce nodes and endpoints. Other tokens pass, unless their key has a wildcard.
+            // The rules check the tokens of nodes and endpoints. Other tokens pass, unless their key has a wildcard.
             Subject::Token(key) => (!token::is_token(key) && !key.contains('*')) || self.permit_token(direction, key),
             Subject::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
@@ -58,7 +58,7 @@ impl PeerRules {
         }
     }
 
-    /// Only the offer that begins a feed names its topic. Later frames have the feed's ID, and pass if the offer did.
+    /// Only an offer names its feed's topic. Other frames pass if the offer did, but `Ask` and `Closed` always pass.
     fn permit_frame(&mut self, direction: Direction, Frame { feed, body, .. }: Frame) -> bool {
         match body {
             FrameBody::Offer(offer) => {
