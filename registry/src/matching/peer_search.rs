@@ -159,7 +159,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The group is a hash of the match key (topic and type), and for a publisher also of its QoS without the depth.
+    /// The group is a hash of the match key (topic and type), and for a publisher also of parts of its QoS.
     fn sort_key(&self, slot: SlotId, kind: Kind, hot: &HotCell, timing: Timing) -> SortKey {
         let closed_at = self.graph.closing_order(slot.index);
         let mut group = DefaultHasher::new();

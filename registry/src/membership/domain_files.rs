@@ -15,7 +15,7 @@
 //!    [survivors](crate::removed_files::recovery). If it cannot, it creates a second domain. Neither it nor the last
 //!    process of that domain removes the survivors' files.
 //!
-//! Survivors are found by their *beacons*: locks that each member holds on directories above the domain's directory.
+//! Survivors are detected by their *beacons*: locks that each member holds on directories above the domain's directory.
 //! If a process dies at any of these steps, the kernel releases its lock, and rule 2 cleans up whatever it left.
 
 use crate::diagnostics::observer::ObserveError;

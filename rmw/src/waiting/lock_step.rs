@@ -1,6 +1,6 @@
 //! A wait during a lock-step run, in which a player (the process that replays a bag) lets one thread work at a time.
 //! The thread sleeps in its context's *gate* until it is chosen. The gate then passes a `Scope`, which names at most
-//! one endpoint. The wait reports no other endpoint, even if more are ready.
+//! one endpoint. The wait reports no other endpoint of that context, even if more are ready.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -115,7 +115,7 @@ impl Quota {
         // Free nothing for a queue that would not fit even into an empty file system.
         let could_fit = |space: Space| needed <= rule(Space { free: space.total, ..space }, 0);
         if let Some(rank) = at_risk.filter(|_| needed > self.share && space.is_some_and(could_fit)) {
-            // First free the blocks that no reader needs. `evictable` lists the blocks that are left.
+            // First free the unused blocks that no reader needs. `evictable` lists the blocks that are left.
             let evictable = context.reclaimer_for(0).free_unneeded(MIN_UNUSED_NS);
             space = self.measure(context, growth);
             let expendable = ring_of.map_or(0, |publisher| evictable.expendable_of_others(publisher));

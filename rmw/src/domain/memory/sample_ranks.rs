@@ -165,7 +165,7 @@ impl<'a> SampleRanker<'a> {
             kept = kept.and(retention(&writer, &facts.in_shortage(depth, block_len, self.total_bytes)));
         });
         // Keep all samples as expendable for a reliable remote reader that is behind. Also do so if the sender kept
-        // samples for such a reader at its last send (`has_backlog`) and has none now, because the bridge may restart.
+        // samples for such a reader at its last send (`has_backlog`) and the reader is gone: its bridge may restart.
         let awaits_bridge = || cell.qos().has_backlog() && !has_remote && !writer.has_ended;
         if is_remote_behind || awaits_bridge() {
             kept = kept.with(Rank::Expendable, u64::MAX);

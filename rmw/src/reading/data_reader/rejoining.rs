@@ -33,7 +33,7 @@ impl Joiner<'_> {
         let Some(cell) = sources.cell(&sources[index]) else { return };
         let has_key_history = sources[index].has_key_history && !sources.window.is_bounded;
         let max_unread = sources.window.max_unread();
-        // The reader continues after `start`. With keys that is 0, because the newest sample of a key may have any age.
+        // The reader continues after `start`. With a history for each key that is 0: a key's samples may have any age.
         let start = if has_key_history { 0 } else { sources.setup.restart_at(cell.qos(), head, max_unread) };
         if sources[index].is_remote && sources.setup.has_unknown_history(cell.qos()) {
             warn_of_short_history(sources);

@@ -2,7 +2,7 @@
 //!
 //! In a work queue, one consumer claims each item, and the data writer keeps the item until it is acknowledged.
 //! Readers find a journal through a [`Notice`], a file in the domain. [`KeyTable`] has the newest samples of each key.
-//! Other processes wait for the end of a queue's or journal's data writer, which `record_awaited_endpoint` records.
+//! Other processes wait until a queue's or journal's data writer is destroyed: see `Context::has_awaited_endpoints`.
 
 use std::sync::Arc;
 use std::time::Duration;

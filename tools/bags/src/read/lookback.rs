@@ -42,7 +42,7 @@ impl Lookback {
         self.missing.is_empty()
     }
 
-    /// Searches a file. Call this for the later files first. `outline.earlier` lists the file's chunks that begin
+    /// Searches a file. Call this for the later files first. `outline.earlier` lists the selected chunks that begin
     /// before the start. `outline.repeated` has the offset of its first chunk, and how many repeated copies that has.
     pub(super) fn search(&mut self, source: &OpenMcap, outline: &Outline, channels: &Channels<'_>) {
         let is_own = is_own(&source.path);

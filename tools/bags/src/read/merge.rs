@@ -146,7 +146,7 @@ impl Merge {
             let new = files.iter().filter(|path| known.insert(real_path(path)));
             let files: Vec<_> = new.map(|path| (path.clone(), listing_of(path))).collect();
             // `times` covers all log times of the track. `ends` has the start of its first file and the end of its
-            // last one. The two differ if a clock was set back.
+            // last one. The two may differ if a clock was set back.
             let mut times = None;
             let mut ends: Option<(u64, u64)> = None;
             for (path, listing) in &files {

@@ -115,7 +115,7 @@ impl Output {
         Ok(())
     }
 
-    /// Call this for each new message. Closed files age by the time between messages, so silence expires no file.
+    /// Call this for each new message. Closed files age by the time between messages, so none expires during silence.
     pub(super) fn on_message(&mut self, time: Duration) {
         let newest = self.newest_message.get_or_insert(time);
         self.bag.closed.recorded += time.saturating_sub(*newest);

@@ -270,9 +270,9 @@ impl Recorder {
         // A passive recorder ignores lock-step: an older player would include it in the run, but never give it a turn.
         let step_state = if self.options.is_passive { StepState::Free } else { self.context.step_state() };
         requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
-        // `Held`: in a lock-step run, without the turn. `Running`: this thread has the turn.
         let must_flush = !waiters.flushes.is_empty();
         let is_urgent = requests.stop || must_flush || !waiters.confirmations.is_empty();
+        // `Held`: in a lock-step run, without the turn. `Running`: this thread has the turn.
         self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
         // In lock-step, no step waits for a postponed scan. So scan now, even if the graph changed before the run.
         let uses_lock_step = self.options.ends_with_lock_step || step_state == StepState::Running;

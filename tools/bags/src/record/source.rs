@@ -34,7 +34,7 @@ pub(super) struct RecordedTopic {
     /// The topic has had a publisher behind a bridge.
     pub(super) is_bridged: bool,
     latched: LatchedHistory,
-    /// The latched messages at earlier times. A snapshot (a bag of the messages kept in memory) begins in the past.
+    /// The latched messages at earlier times. A snapshot (of the messages kept in memory) begins in the past.
     earlier: EarlierLatched,
     /// How many latched messages have arrived. Those numbered `latched_written` or higher still wait to be written.
     latched_count: u64,

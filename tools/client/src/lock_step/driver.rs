@@ -334,7 +334,7 @@ impl LockStep {
     }
 
     /// Sleeps for a moment, because contexts have finished their turns without taking all of their messages. Adds that
-    /// time to `unread_for` of the built-in inputs and those of idle contexts, so that they are ignored in the end.
+    /// time to `unread_for` of each unread input that is built in or has an idle context, so it is ignored in the end.
     fn wait_for_unread(&mut self) {
         let before = Instant::now();
         std::thread::sleep(RETRY_DELAY);

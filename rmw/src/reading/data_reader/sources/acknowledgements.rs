@@ -10,7 +10,7 @@ use crate::reading::data_reader::setup::ReaderSetup;
 
 /// A reader's table of acknowledgements. The table is in shared memory, and tells each data writer how far the reader
 /// has read. Its entries are in the order of the reader's sources (the data writers that it reads). A relay or a reader
-/// with a filter has a second entry for each source, under `arrived_key`. Those entries follow all first ones.
+/// with a filter may have a second entry for each source, under `arrived_key`. Those entries follow all first ones.
 pub(super) struct Acknowledgements {
     /// `None` until a data writer needs to know how far the reader has read.
     table: Option<AckTable>,
