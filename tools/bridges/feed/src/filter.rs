@@ -60,8 +60,10 @@ impl FilterQueues {
         !self.filters.is_empty() && !self.passes_all
     }
 
-    /// Starts again after message `sequence`. A rejected message that the publisher no longer has stays rejected.
+    /// Starts again after message `sequence`. A rejected message that the publisher no longer has stays rejected,
+    /// unless it was queued for late joiners: they have to count it as lost.
     pub(crate) fn restart(&mut self, sequence: u64, filters: HashMap<Id, SerializedFilter>) {
+        self.rejected.retain(|rejected| !self.queued.contains_key(rejected));
         self.filters = filters;
         self.last = sequence;
         self.queues.clear();

@@ -13,7 +13,7 @@ use std::ops::{Range, RangeInclusive};
 use std::rc::Rc;
 use std::time::Duration;
 
-/// A simulated publisher. It keeps every message, so any missing message was skipped by the feed.
+/// A simulated publisher. It keeps every message that is not `evicted`, so any other missing message was skipped by the feed.
 pub(super) struct Publisher {
     /// The true time. Each simulated computer (site) has a clock of its own.
     pub(super) now: Time,
@@ -21,6 +21,8 @@ pub(super) struct Publisher {
     pub(super) is_keyed: bool,
     /// The last message of each day.
     pub(super) days: Vec<u64>,
+    /// The messages up to this one are gone.
+    pub(super) evicted: u64,
     lifespan: Option<Duration>,
     /// When each message was published, and its length.
     messages: Vec<(Time, usize)>,
@@ -33,6 +35,7 @@ impl Publisher {
             is_finished: false,
             is_keyed: false,
             days: Vec::new(),
+            evicted: 0,
             lifespan: span(qos.lifespan),
             messages: Vec::new(),
         }
@@ -79,7 +82,8 @@ impl Stream for Publisher {
 
     fn peek(&self, mut messages: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
         let age = |sequence| self.age(sequence).expect("the feed reads only what was published");
-        let found = messages.find(|sequence| self.lifespan.is_none_or(|lifespan| age(*sequence) < lifespan));
+        let is_alive = |sequence| self.lifespan.is_none_or(|lifespan| age(sequence) < lifespan);
+        let found = messages.find(|sequence| *sequence > self.evicted && is_alive(*sequence));
         Ok(found.map(|sequence| {
             let end = out.len() + self.messages[sequence as usize - 1].1;
             out.extend(CDR_LITTLE_ENDIAN);

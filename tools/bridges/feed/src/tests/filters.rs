@@ -3,7 +3,9 @@
 use super::domain::Publisher;
 use super::network::LinkFaults;
 use super::simulate;
-use super::site::Site;
+use super::site::{filter, Site};
+use crate::filter::FilterQueues;
+use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Durability, Qos, Reliability};
 use shoal_test_support::Rng;
@@ -56,6 +58,27 @@ fn each_subscription_has_its_own_depth() {
 #[test]
 fn the_newest_latched_message_crosses_for_late_joiners() {
     assert_eq!(crossed(Qos { durability: Durability::TransientLocal, ..SHALLOW }, &["low = 3"]), (vec![3, 0, 3, 0], 0));
+}
+
+/// The receiver keeps the history for late joiners, so it has to learn of each gap in that history.
+#[test]
+fn a_rejected_message_that_is_evicted_during_an_outage_is_lost_only_if_it_is_latched() {
+    for (is_latched, lost) in [(true, 2), (false, 0)] {
+        let mut publisher = Publisher::new(Qos::DEFAULT, Time(0));
+        let mut queues = FilterQueues::new(is_latched);
+        for _ in 0..3 {
+            publisher.publish(8);
+        }
+        // The feed filters the messages in one round, and sends them in the next.
+        for evicted in [0, 2] {
+            publisher.evicted = evicted;
+            queues.restart(0, [(1, filter("low = 3").compile().expect("a valid filter"))].into());
+            queues.read(&publisher, &[(1, 0)].into(), Some(10)).expect("reading works");
+        }
+        let mut cursor = Cursor::default();
+        let sent = queues.message(&mut cursor, &publisher, &Limits::default(), &mut Vec::new()).expect("reading works");
+        assert_eq!((sent.map(|sent| sent.sequence), cursor.dropped), (Some(3), lost));
+    }
 }
 
 #[test]

@@ -154,13 +154,11 @@ impl Site {
         self
     }
 
-    /// Gives the site a subscription for each expression, in which `low` is the last byte of a message's number. An
-    /// empty expression is no filter. The simulated subscription takes all that crosses.
+    /// Gives the site a subscription for each [`filter`] expression. An empty expression is no filter. The simulated
+    /// subscription takes all that crosses.
     pub(super) fn set_filters(&mut self, expressions: &[&str]) {
         let subscription = |(id, expression): (u64, &&str)| {
-            let types = vec![vec![Member { name: "low".into(), element: Element::Unsigned(1), count: 1 }]];
-            let filter = Portable { expression: expression.to_string(), parameters: Vec::new(), types };
-            let demand = (!expression.is_empty()).then_some(Demand::Filter(filter));
+            let demand = (!expression.is_empty()).then(|| Demand::Filter(filter(expression)));
             LocalSubscription { gid: Gid::default(), id, qos: self.qos, demand }
         };
         self.readers = (READER..).zip(expressions).map(subscription).collect();
@@ -388,4 +386,10 @@ fn a_request_for_an_offer_is_repeated_soon_while_the_sender_shows_that_it_has_no
     assert_eq!(receiver.due(), Some(at(1000)));
     receiver.take(at(30), 5, (&[], None), &Vec::new());
     assert_eq!(receiver.due(), Some(at(100)));
+}
+
+/// A content filter. In its expression, `low` is the last byte of a message's number.
+pub(super) fn filter(expression: &str) -> Portable {
+    let types = vec![vec![Member { name: "low".into(), element: Element::Unsigned(1), count: 1 }]];
+    Portable { expression: expression.to_owned(), parameters: Vec::new(), types }
 }
