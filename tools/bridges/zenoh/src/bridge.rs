@@ -143,7 +143,7 @@ impl Bridge {
         let member = Member::join(options.domain_id, ZENOH_NODE)?;
         let (domain, site, wake_up) = (options.view.domain_id, member.site, member.wake_up.clone());
         let (inbox, events) = Inbox::new(wake_up.clone());
-        let links = Links::new(move || wake_up.trigger());
+        let links = Links::new(site, move || wake_up.trigger());
         let open = |endpoints| Router::open(&options.link, endpoints);
         let (gateway, router) = Gateway::start(&options.link, links.clone(), filters(&options.view, &links), open)?;
         let (session, quotas) = (router.session.clone(), options.link.quotas);

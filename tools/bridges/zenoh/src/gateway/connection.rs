@@ -332,9 +332,10 @@ impl<'a> Connection<'a> {
         } else if state.handshake.is_done && state.link.is_none() {
             self.open(state);
         }
+        let has_own_token = inspection.sites.contains(&self.setup.links.own_site);
         match (direction, &state.link) {
             (Direction::In, Some(link)) if inspection.has_declaration => state.watchdog.record_declaration(link),
-            (Direction::Out, Some(link)) if inspection.has_token => state.watchdog.record_route(link),
+            (Direction::Out, Some(link)) if has_own_token => state.watchdog.record_route(link),
             _ => {}
         }
         match &mut state.datagrams {

@@ -11,10 +11,10 @@
 //! messages before they are announced.
 
 use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
-use super::keys::Keys;
+use super::keys::{site_of_token, Keys};
 use super::queue::{Loss, Packet};
 use crate::format::attachment::TOO_LONG;
-use crate::format::frame::{is_address, Frame};
+use crate::format::frame::{is_address, Frame, Site};
 use shoal_bridge_core::options::Quotas;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rule::Direction;
@@ -52,7 +52,8 @@ pub(super) struct Inspection {
     /// The quotas that the peer has exceeded.
     pub(super) excesses: Vec<Excess>,
     pub(super) has_declaration: bool,
-    pub(super) has_token: bool,
+    /// The sites of the bridges whose liveliness tokens the batch declares.
+    pub(super) sites: Vec<Site>,
 }
 
 /// The verdict that a message may pass. `is_feed`: its key is a bridge's address, to which frames of feeds are sent.
@@ -271,7 +272,9 @@ impl Inspector {
         let verdict = match (body, direction) {
             (NetworkBody::Declare(declare), _) => {
                 out.has_declaration = true;
-                out.has_token |= matches!(declare.body, DeclareBody::DeclareToken(_));
+                if matches!(declare.body, DeclareBody::DeclareToken(_)) {
+                    out.sites.extend(site_of_token(key));
+                }
                 self.keys.record(direction, &declare.body, key)
             }
             (NetworkBody::Interest(interest), Direction::In) if interest.mode != InterestMode::Current => {

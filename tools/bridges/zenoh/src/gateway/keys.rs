@@ -157,7 +157,7 @@ impl Keys {
 
     /// Remembers the site, if the token is that of a bridge.
     fn record_site(&self, key: &str) -> Result<(), Excess> {
-        let Some((_, site, _)) = parse_bridge_token(key).filter(|_| is_address(key)) else { return Ok(()) };
+        let Some(site) = site_of_token(key) else { return Ok(()) };
         let sites = &mut *self.sites.lock();
         if sites.len() >= MAX_SITES && !sites.contains(&site) {
             return Err(Excess::Entities);
@@ -185,6 +185,12 @@ impl Keys {
     pub(super) fn has_room_again(&self) -> bool {
         self.was_full && self.entities.len() <= self.quotas.entities / 2
     }
+}
+
+/// The site of a bridge. `None`: the liveliness token is not that of a bridge.
+pub(super) fn site_of_token(key: &str) -> Option<Site> {
+    let (_, site, _) = parse_bridge_token(key)?;
+    is_address(key).then_some(site)
 }
 
 fn adjust_count(count: &mut usize, is_up: bool, most: usize) -> Result<(), Excess> {

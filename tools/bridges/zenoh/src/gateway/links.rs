@@ -89,6 +89,8 @@ struct State {
 
 /// The links of one gateway.
 pub(crate) struct Links {
+    /// The site of this bridge.
+    pub(super) own_site: Site,
     state: Mutex<State>,
     pub(crate) rejections: Arc<Rejections>,
     /// Zenoh has stopped trying to connect to one of the configured addresses.
@@ -112,8 +114,9 @@ impl Drop for Reservation<'_> {
 
 impl Links {
     /// `wake` is called when a link comes or goes, gets a route, or is no longer full.
-    pub(crate) fn new(wake: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
+    pub(crate) fn new(own_site: Site, wake: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
         Arc::new(Self {
+            own_site,
             state: Mutex::default(),
             rejections: Arc::default(),
             is_abandoned: AtomicBool::new(false),

@@ -20,9 +20,10 @@ use std::time::{Duration, Instant, SystemTime};
 /// is checked five times in this time, and sends keep-alives while idle, so that there is something to acknowledge.
 pub(super) const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
-/// disconnects and reconnects between two computations gets none. The gateway assumes this case, and connects again, if
-/// one side has declared nothing and the peer has sent no declaration for this long.
+/// Zenoh sends its existing declarations only to routers that are new since it last computed its routes. A router that
+/// reconnects or replaces another between two computations gets only later declarations. The gateway assumes this case,
+/// and connects again, if the peer has sent no declaration for this long, and either the peer has declared nothing or
+/// Zenoh has not sent it this bridge's own liveliness token.
 pub(super) const ROUTE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `ROUTE_TIMEOUT` doubles after each link that finds no route, at most this many times: Zenoh may merely be slow.
@@ -82,7 +83,7 @@ impl<'a> Watchdog<'a> {
         }
     }
 
-    /// Records that Zenoh has a route through the link.
+    /// Records that Zenoh has a route through the link: it has sent this bridge's own token, and so all existing ones.
     pub(super) fn record_route(&self, link: &Link) {
         let was_routed = link.is_routed.swap(true, Ordering::Relaxed);
         if !was_routed {

@@ -131,7 +131,8 @@ mod tests {
     #[test]
     fn the_timers_of_ended_calls_go_with_their_session() {
         let options = LinkOptions::default();
-        let started = Gateway::start(&options, Links::new(|| ()), Box::new(|_| None), |at| Router::open(&options, at));
+        let started =
+            Gateway::start(&options, Links::new(0, || ()), Box::new(|_| None), |at| Router::open(&options, at));
         let (_gateway, router) = started.expect("a router without links");
         let mut callers = Callers::new(router.runtime.clone());
         let open = callers.next().expect("a session");

@@ -125,7 +125,7 @@ mod tests {
     fn viewer() -> Filter {
         let allow = ["/**,peer=operator", "/map,direction=out"].map(|rule| rule.parse().expect("a rule")).into();
         let view = View { rules: Rules { allow, deny: Vec::new() }, ..View::default() };
-        filters(&view, &Links::new(|| ()))(Some("viewer")).expect("a rule names a peer")
+        filters(&view, &Links::new(0, || ()))(Some("viewer")).expect("a rule names a peer")
     }
 
     fn frame(feed: Id, body: FrameBody) -> Subject<'static> {

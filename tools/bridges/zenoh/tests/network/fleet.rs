@@ -4,7 +4,9 @@ use crate::cable::Cable;
 use crate::common::services::{echo, response};
 use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer};
+use crate::peer::Peer;
 use crate::running::{endpoint, until};
+use shoal_rmw::Kind;
 
 #[test]
 fn a_laptop_that_takes_nothing_does_not_hold_up_a_console_behind_the_same_hub() {
@@ -45,6 +47,24 @@ fn a_large_graph_comes_back_after_each_loss_of_the_link() {
         send(&publisher, [round]);
         pair.cable.plug_in();
         assert_eq!(until_taken(&subscription, 1), [[round]]);
+    }
+}
+
+/// Zenoh waits 100 ms after computing its routes. If a router replaces another in that time, Zenoh does not notice that
+/// the router is new, and sends it only later declarations.
+#[test]
+fn a_peer_that_joins_just_when_another_leaves_learns_the_older_endpoints() {
+    let endpoint = endpoint();
+    let hub = Computer::new("hub", ["--listen", &endpoint], &[]);
+    let _old = publisher(&hub.node, "/old", depth(1));
+    for _ in 0..5 {
+        let peer = Peer::connect(&endpoint);
+        let _token = peer.show(Kind::Subscription, "/own", depth(1));
+        let mut newer = Vec::new();
+        until("the old publisher", || {
+            newer.push(publisher(&hub.node, "/new", depth(1)));
+            peer.knows("/old").then_some(())
+        });
     }
 }
 

@@ -48,11 +48,20 @@ pub struct Listener {
 impl Peer {
     /// Listens at an endpoint of loopback, and meets nobody else.
     pub fn listen(endpoint: &str) -> Peer {
+        Self::open(&[endpoint], &[])
+    }
+
+    /// Connects to an endpoint of loopback, and meets nobody else.
+    pub fn connect(endpoint: &str) -> Peer {
+        Self::open(&[], &[endpoint])
+    }
+
+    fn open(listen: &[&str], connect: &[&str]) -> Peer {
         let config = format!(
             r#"{{
                 mode: "router",
-                listen: {{ endpoints: ["{endpoint}"] }},
-                connect: {{ endpoints: [] }},
+                listen: {{ endpoints: {listen:?} }},
+                connect: {{ endpoints: {connect:?} }},
                 scouting: {{ delay: 0, multicast: {{ enabled: false }}, gossip: {{ enabled: false }} }},
                 timestamping: {{ enabled: true }},
             }}"#
@@ -90,6 +99,13 @@ impl Peer {
         let ty = bytes_type();
         let endpoint = EndpointToken { id, kind, name: name.into(), type_name: ty.name, type_hash: self.hash, qos };
         Token { node, endpoint: Some(endpoint) }.to_key()
+    }
+
+    /// Whether the peer has the token of an endpoint of this topic.
+    pub fn knows(&self, topic: &str) -> bool {
+        let tokens = format!("@ros2_lv/**/{}/**", topic.replace('/', "%"));
+        let replies = self.session.liveliness().get(tokens).wait().expect("a query");
+        replies.iter().any(|reply| reply.result().is_ok())
     }
 
     pub fn talker(&self, topic: &str, qos: Qos) -> Talker {

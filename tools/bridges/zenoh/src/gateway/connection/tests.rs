@@ -12,7 +12,7 @@ use zenoh_protocol::zenoh::{PushBody, Put};
 /// Runs a test on an open link to a peer of this kind, which may have one entity and messages of 1 kB.
 fn with_link(kind: WhatAmI, test: impl FnOnce(&Connection<'_>)) {
     let quotas = Quotas { entities: 1, message: 1000, ..Quotas::default() };
-    let (options, links) = (LinkOptions { quotas, ..LinkOptions::default() }, Links::new(|| ()));
+    let (options, links) = (LinkOptions { quotas, ..LinkOptions::default() }, Links::new(0, || ()));
     let peer = Peer {
         address: ([127, 0, 0, 1], 1).into(),
         endpoint: String::new(),
