@@ -46,12 +46,12 @@ pub struct Listener {
 }
 
 impl Peer {
-    /// Listens at an endpoint of loopback, and meets nobody else.
+    /// Listens at a loopback endpoint, with scouting off.
     pub fn listen(endpoint: &str) -> Peer {
         Self::open(&[endpoint], &[])
     }
 
-    /// Connects to an endpoint of loopback, and meets nobody else.
+    /// Connects to a loopback endpoint, with scouting off.
     pub fn connect(endpoint: &str) -> Peer {
         Self::open(&[], &[endpoint])
     }
