@@ -97,7 +97,8 @@ fn messages_that_no_subscription_has_wanted_after_a_restart_are_not_lost() {
     interrupt(&mut robot, &mut talkers, &first, drop);
     drop(first);
     robot.start_bridge();
-    let publishers = || graph::count(robot.node.context(), Kind::Publisher, "/t").expect("the graph");
+    // `graph::count` could still count the proxies of the killed bridge.
+    let publishers = || graph::endpoints(robot.node.context(), Kind::Publisher, "/t").expect("the graph").len();
     until("the proxies", || (publishers() == 2).then_some(()));
     // The bridge has read the graph again when it subscribes to another topic.
     let other = peer.talker("/other", depth(10));
