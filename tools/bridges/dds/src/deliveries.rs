@@ -15,6 +15,7 @@
 
 use crate::acknowledgements::Report;
 use crate::entity::Guid;
+use crate::send_queue::SHORT_DATAGRAM;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 use std::ops::Range;
@@ -30,6 +31,13 @@ const THROTTLE_TIME: Duration = Duration::from_secs(5);
 /// On a link with low latency, a reader reports on a large message within this time, which includes the wait for a
 /// periodic heartbeat.
 const LOW_LATENCY: Duration = Duration::from_millis(100);
+
+/// Beyond this many unacknowledged bytes, a reader's socket (212,992 bytes by default) may overflow. The periodic
+/// heartbeat would trigger the repair too late for a camera of depth 1, and would stall a burst of small messages.
+const MAX_BYTES_WITHOUT_HEARTBEAT: u64 = 100_000;
+
+/// About how many bytes of a socket's buffer a datagram takes besides its message.
+const DATAGRAM_OVERHEAD: u64 = 1000;
 
 /// Linux keeps the IP fragments of an incomplete datagram for this long. While they fill its table, it drops all
 /// fragmented datagrams. So a link counts as lossy for this long after a loss.
@@ -247,10 +255,18 @@ impl Deliveries {
         }
     }
 
-    /// A throttled reader does not count as having low latency, because more heartbeats would only cause more
-    /// retransmissions.
-    pub(crate) fn has_low_latency(&self, now: Time, reader: &Guid) -> bool {
-        self.readers.get(reader).is_some_and(|reader| reader.link.has_low_latency(now) && now >= reader.throttled_until)
+    /// Whether a heartbeat should follow the next message, of `length` bytes, so that the reader requests at once what
+    /// its socket has dropped. A throttled reader gets none, because that would only cause more retransmissions.
+    pub(crate) fn needs_heartbeat(&self, now: Time, reader: &Guid, length: usize) -> bool {
+        let Some(reader) = self.readers.get(reader).filter(|it| now >= it.throttled_until) else { return false };
+        let unacknowledged = self.written.saturating_sub(reader.acknowledged()) + 1;
+        if length > SHORT_DATAGRAM {
+            let may_overflow = unacknowledged.saturating_mul(length as u64) > MAX_BYTES_WITHOUT_HEARTBEAT;
+            return may_overflow && reader.link.has_low_latency(now);
+        }
+        // Small messages share a heartbeat. A new reader gets its first one from Fast DDS, which tells it where to start.
+        let interval = MAX_BYTES_WITHOUT_HEARTBEAT / (length as u64 + DATAGRAM_OVERHEAD);
+        reader.acknowledged.is_some() && unacknowledged > interval && self.written % interval == 0
     }
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {
@@ -305,9 +321,10 @@ mod tests {
             let last = deliveries.written;
             let report = if is_complete { (last + 1, &[][..]) } else { (last, &[last][..]) };
             let now = at(sent + delay);
-            assert!(delay < 100 || !deliveries.has_low_latency(now, &READER), "an overdue report ends the trust");
+            let gets_heartbeat = |deliveries: &Deliveries| deliveries.needs_heartbeat(now, &READER, 1_000_000);
+            assert!(delay < 100 || !gets_heartbeat(&deliveries), "an overdue report ends the trust");
             deliveries.review(now, vec![(READER, Some(report_at(sent + delay, report)))], false);
-            (deliveries.has_low_latency(now, &READER), deliveries.is_lossless(now, &READER))
+            (gets_heartbeat(&deliveries), deliveries.is_lossless(now, &READER))
         };
         assert_eq!(link_after(0, 300, true), (false, false));
         assert_eq!(link_after(1000, 45, true), (true, true));
@@ -316,6 +333,22 @@ mod tests {
         assert_eq!(link_after(33_000, 5, true), (true, true));
         assert_eq!(link_after(34_000, 300, true), (false, false));
         assert!(!deliveries.is_lossless(at(0), &Guid([4; 16])), "a best-effort reader is not followed");
+    }
+
+    #[test]
+    fn a_burst_of_small_messages_has_a_heartbeat_before_it_fills_the_socket_of_a_reader_that_has_answered() {
+        let heartbeats = |length, expected: fn(u64) -> Option<u64>| {
+            let mut deliveries = Deliveries::new(u64::MAX);
+            let has_heartbeat = |number: &u64| {
+                let is_needed = deliveries.needs_heartbeat(at(0), &READER, length);
+                write_and_review(&mut deliveries, 0, expected(*number).map(|expected| (expected, &[][..])));
+                is_needed
+            };
+            (1..=400).filter(has_heartbeat).count()
+        };
+        assert_eq!([64, 8000].map(|length| heartbeats(length, |_| Some(2))), [3, 35]);
+        assert_eq!(heartbeats(64, Some), 0, "the reader keeps up");
+        assert_eq!(heartbeats(64, |_| None), 0, "the reader has not answered yet");
     }
 
     #[test]

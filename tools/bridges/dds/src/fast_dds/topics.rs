@@ -28,10 +28,6 @@ use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
 use std::sync::Arc;
 
-/// Beyond this many unacknowledged bytes, a heartbeat follows each message at once. A reader's socket (212,992 bytes by
-/// default) may overflow then, and the periodic heartbeat would trigger the repair too late for a camera of depth 1.
-const MAX_BYTES_WITHOUT_HEARTBEAT: u64 = 100_000;
-
 type Callback = Box<dyn Fn() + Send + Sync>;
 
 unsafe extern "C" fn call_back(callback: *const c_void, _count: usize) {
@@ -140,14 +136,12 @@ impl DdsWriter {
     /// only if the links of all its readers have low latency and count as free of losses.
     fn good_links(&self, now: Time, length: usize, readers: &[Guid]) -> GoodLinks {
         let mut good = GoodLinks::default();
-        let (lossless, others): (Vec<_>, Vec<_>) = readers.iter().partition(|it| self.deliveries.is_lossless(now, it));
-        good.lossless_hosts = &hosts_of(&lossless) - &hosts_of(&others);
-        let may_overflow = |reader: &Guid| {
-            let messages = self.deliveries.unacknowledged(reader).unwrap_or(0) + 1;
-            messages.saturating_mul(length as u64) > MAX_BYTES_WITHOUT_HEARTBEAT
-        };
-        good.low_latency_readers
-            .extend(readers.iter().filter(|it| may_overflow(it) && self.deliveries.has_low_latency(now, it)));
+        if length > SHORT_DATAGRAM {
+            let (lossless, others): (Vec<_>, Vec<_>) =
+                readers.iter().partition(|it| self.deliveries.is_lossless(now, it));
+            good.lossless_hosts = &hosts_of(&lossless) - &hosts_of(&others);
+        }
+        good.heartbeat_readers.extend(readers.iter().filter(|it| self.deliveries.needs_heartbeat(now, it, length)));
         good
     }
 
@@ -178,7 +172,7 @@ impl Writer for DdsWriter {
         let plugin = self.node.plugin;
         let is_large = message.0.len() > SHORT_DATAGRAM;
         let begun = now();
-        let good_links = if is_large { self.good_links(begun, message.0.len(), readers) } else { GoodLinks::default() };
+        let good_links = self.good_links(begun, message.0.len(), readers);
         let depth = self.depth(is_large);
         let transmission = Transmission::for_topic(self.deliveries.written + 1, depth, good_links);
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.

@@ -169,7 +169,7 @@ impl<S: Socket> SendQueues<S> {
             let Some(message) = transmission.sequence else { continue };
             let flow = path.flows.get_mut(&writer);
             let first_wanted = flow.as_ref().and_then(|flow| flow.first_wanted(message, transmission.depth?));
-            let low_latency_readers = &transmission.good_links.low_latency_readers;
+            let heartbeat_readers = &transmission.good_links.heartbeat_readers;
             if let (Some(first), Some(flow)) = (first_wanted, flow) {
                 // The host is overloaded. Queue a heartbeat after the message, which ends the host's wait for the
                 // skipped messages. Until it arrives, the previous message can still be repaired. A GAP instead could
@@ -177,8 +177,8 @@ impl<S: Socket> SendQueues<S> {
                 let datagram = self.heartbeats.add(&writer, &[ALL_READERS], &(first..=message));
                 flow.push(Queued { port, datagram, since: now, message });
                 transmission.given_up = transmission.given_up.max(first - 1);
-            } else if !low_latency_readers.is_empty() && destination.skipped.is_empty() {
-                path.send(writer, port, &self.heartbeats.add(&writer, low_latency_readers, &(1..=message)), now);
+            } else if !heartbeat_readers.is_empty() && destination.skipped.is_empty() {
+                path.send(writer, port, &self.heartbeats.add(&writer, heartbeat_readers, &(1..=message)), now);
             }
         }
     }

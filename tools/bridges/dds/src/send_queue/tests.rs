@@ -419,7 +419,7 @@ fn a_low_latency_reader_gets_a_heartbeat_after_the_message_and_the_counts_keep_r
     let mut network = Network::new(&[1000]);
     let (writer, reader) = (rtps::writer(&heartbeat(CAMERA)), Guid([5; 16]));
     let count = |datagram: &[u8]| u32::from_be_bytes(*datagram.last_chunk().expect("a heartbeat"));
-    network.write_fragments(&[0], 1, GoodLinks { low_latency_readers: vec![reader], ..GoodLinks::default() });
+    network.write_fragments(&[0], 1, GoodLinks { heartbeat_readers: vec![reader], ..GoodLinks::default() });
     let arrived = network.drain(0);
     let first = count(&arrived[32]);
     assert_eq!(arrived[32..], [rtps::heartbeats(&writer, &[reader], &(1..=1), first)]);

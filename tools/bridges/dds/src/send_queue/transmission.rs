@@ -17,7 +17,7 @@ pub(crate) struct GoodLinks {
     /// These hosts get the fragments in long datagrams.
     pub(crate) lossless_hosts: HashSet<IpAddr>,
     /// These readers get a heartbeat right after the message.
-    pub(crate) low_latency_readers: Vec<Guid>,
+    pub(crate) heartbeat_readers: Vec<Guid>,
 }
 
 #[derive(Default)]
