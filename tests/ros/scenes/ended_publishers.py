@@ -31,12 +31,15 @@ def ended_publishers(stage: Stage) -> None:
 
 @contextlib.contextmanager
 def stalled_bridge(stage: Stage, host: Host) -> Iterator[None]:
-    """The bridge of the host gets no CPU time."""
+    """The bridge of the host gets no CPU time. Neither does its supervisor, which would replace it after 6 s."""
     [status] = stage.status(host)
-    os.kill(status["worker_pid"], signal.SIGSTOP)
-    system.wait_for_state(status["worker_pid"], "T")
+    processes = [status["pid"], status["worker_pid"]]
+    for pid in processes:
+        os.kill(pid, signal.SIGSTOP)
+        system.wait_for_state(pid, "T")
     yield
-    os.kill(status["worker_pid"], signal.SIGCONT)
+    for pid in reversed(processes):
+        os.kill(pid, signal.SIGCONT)
 
 
 @case("ended-behind-bridge", cores=1)
