@@ -33,11 +33,12 @@ const THROTTLE_TIME: Duration = Duration::from_secs(5);
 const LOW_LATENCY: Duration = Duration::from_millis(100);
 
 /// Beyond this many unacknowledged bytes, a reader's socket (212,992 bytes by default) may overflow. The periodic
-/// heartbeat would trigger the repair too late for a camera of depth 1, and would stall a burst of small messages.
+/// heartbeat would trigger the repair too late for a camera of depth 1.
 const MAX_BYTES_WITHOUT_HEARTBEAT: u64 = 100_000;
 
-/// About how many bytes of a socket's buffer a datagram takes besides its message.
-const DATAGRAM_OVERHEAD: u64 = 1000;
+/// A burst of small messages has one heartbeat for this many. Each takes about 1 kB of a reader's socket, and the
+/// burst would stall until the periodic heartbeat. More heartbeats would cause needless copies on a slow link.
+const MESSAGES_PER_HEARTBEAT: u64 = 100;
 
 /// Linux keeps the IP fragments of an incomplete datagram for this long. While they fill its table, it drops all
 /// fragmented datagrams. So a link counts as lossy for this long after a loss.
@@ -264,9 +265,10 @@ impl Deliveries {
             let may_overflow = unacknowledged.saturating_mul(length as u64) > MAX_BYTES_WITHOUT_HEARTBEAT;
             return may_overflow && reader.link.has_low_latency(now);
         }
-        // Small messages share a heartbeat. A new reader gets its first one from Fast DDS, which tells it where to start.
-        let interval = MAX_BYTES_WITHOUT_HEARTBEAT / (length as u64 + DATAGRAM_OVERHEAD);
-        reader.acknowledged.is_some() && unacknowledged > interval && self.written % interval == 0
+        let can_repair_burst = unacknowledged.min(self.depth) > MESSAGES_PER_HEARTBEAT;
+        // A new reader gets its first heartbeat from Fast DDS, which tells it where to start.
+        let answers = reader.acknowledged.is_some() && !reader.is_silent(now);
+        can_repair_burst && answers && self.written % MESSAGES_PER_HEARTBEAT == 0
     }
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {
@@ -336,19 +338,21 @@ mod tests {
     }
 
     #[test]
-    fn a_burst_of_small_messages_has_a_heartbeat_before_it_fills_the_socket_of_a_reader_that_has_answered() {
-        let heartbeats = |length, expected: fn(u64) -> Option<u64>| {
-            let mut deliveries = Deliveries::new(u64::MAX);
-            let has_heartbeat = |number: &u64| {
-                let is_needed = deliveries.needs_heartbeat(at(0), &READER, length);
-                write_and_review(&mut deliveries, 0, expected(*number).map(|expected| (expected, &[][..])));
+    fn a_burst_of_small_messages_has_heartbeats_if_the_reader_answers_and_the_writer_can_repeat_them() {
+        let heartbeats = |depth, expected: fn(u64) -> Option<u64>| {
+            let mut deliveries = Deliveries::new(depth);
+            let has_heartbeat = |millis: &u64| {
+                let is_needed = deliveries.needs_heartbeat(at(*millis), &READER, 64);
+                write_and_review(&mut deliveries, *millis, expected(*millis).map(|expected| (expected, &[][..])));
                 is_needed
             };
-            (1..=400).filter(has_heartbeat).count()
+            (1..=1000).filter(has_heartbeat).count()
         };
-        assert_eq!([64, 8000].map(|length| heartbeats(length, |_| Some(2))), [3, 35]);
-        assert_eq!(heartbeats(64, Some), 0, "the reader keeps up");
-        assert_eq!(heartbeats(64, |_| None), 0, "the reader has not answered yet");
+        assert_eq!(heartbeats(1000, |_| Some(2)), 8);
+        assert_eq!(heartbeats(10, |_| Some(2)), 0, "the messages are replaced");
+        assert_eq!(heartbeats(1000, Some), 0, "the reader keeps up");
+        assert_eq!(heartbeats(1000, |_| None), 0, "the reader has not answered yet");
+        assert_eq!(heartbeats(1000, |millis| (millis == 1).then_some(2)), 3, "the reader is silent after 400 ms");
     }
 
     #[test]

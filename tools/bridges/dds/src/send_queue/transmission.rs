@@ -11,7 +11,7 @@ use crate::entity::Guid;
 use std::collections::HashSet;
 use std::net::IpAddr;
 
-/// The links that the readers' [acknowledgements](crate::deliveries) have shown to be good.
+/// The links that can take more than usual, according to the readers' [acknowledgements](crate::deliveries).
 #[derive(Default)]
 pub(crate) struct GoodLinks {
     /// These hosts get the fragments in long datagrams.
