@@ -68,6 +68,10 @@ pub fn carry_out(role: &str) -> Endpoints {
                 let far = Node::new_remote(node.context(), words[2], "/", 2).expect("a node");
                 made.publishers.push(Publisher::new(&far, name, ty, qos).expect("a proxy"));
             }
+            "remote_cli" => {
+                let far = Node::new_remote(node.context(), words[2], "/", 2).expect("a node");
+                made.clients.push(Client::new(&far, name, ty, qos).expect("a proxy"));
+            }
             "denied" => made._others.push(Box::new(bridge_that_denies(node.context(), name))),
             other => panic!("{other} is no endpoint"),
         }

@@ -364,6 +364,25 @@ fn a_call_whose_server_was_started_again_gets_no_answer() {
 }
 
 #[test]
+fn a_call_stays_answered_when_the_one_of_two_servers_that_has_answered_it_leaves() {
+    for client in ["client; cli /add", "bridge; remote_cli /add client"] {
+        let root = Root::new();
+        let plans = ["old; srv /add", "new; srv /add", client];
+        let [mut old, mut new, mut client] = plans.map(|plan| Peer::start(&root, plan));
+        client.publish();
+        old.take();
+        new.take();
+        old.publish();
+        client.take();
+        old.finish();
+        assert_eq!(outcome(&why(&root, &["/add"])), ("yes", ""));
+        client.publish();
+        new.take();
+        assert_eq!(awaited(&root, &["/add"], "unanswered")["verdict"], "no");
+    }
+}
+
+#[test]
 fn a_silent_node_that_listens_to_tf_is_told_which_frames_exist() {
     let root = Root::new();
     let mapper = "mapper; sub /tf type=tf2_msgs/msg/TFMessage; pub /map";

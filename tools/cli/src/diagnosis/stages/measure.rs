@@ -188,14 +188,20 @@ impl Call {
         let now = client.domain.now();
         let responses: Vec<_> = services.iter().map(|service| service.responses(client)).collect();
         // Responses are counted later than requests, so limit their number to that of the requests.
-        let answered = responses.iter().map(|responses| responses.count).max().unwrap_or(0).min(client.sent().total);
-        let last_response = responses.iter().filter_map(|responses| responses.newest).max();
+        let mut answered = responses.iter().map(|it| it.count).max().unwrap_or(0).min(client.sent().total);
+        let mut last_response = responses.iter().filter_map(|responses| responses.newest).max();
         let received = client.received();
         let offered_at = services.iter().map(|service| service.received().stats.since).min().unwrap_or(0);
+        let last_request = client.newest().map(|request| request.sent_at);
+        let was_too_early = last_request.is_some_and(|sent_at| sent_at < offered_at);
+        // A service that has left may have answered for the present ones, as the oldest of a bridge's proxies does.
+        if answered == 0 && !was_too_early && received.stats.newest_taken > offered_at {
+            answered = 1;
+            last_response = Some(received.stats.newest_taken);
+        }
         // Requests after this time are unanswered: the newest response, or else when client and service both existed.
         // `None` if all responses were read and are gone: the last request may then have been answered.
         let answered_at = last_response.or((answered == 0).then_some(offered_at.max(received.stats.since)));
-        let last_request = client.newest().map(|request| request.sent_at);
         // A `get_result` request stays unanswered until its goal ends, which is normal.
         let unanswered =
             answered_at.filter(|time| last_request > Some(*time) && !is_part(&client.detail.name, GET_RESULT));
@@ -210,7 +216,7 @@ impl Call {
             answered,
             received: client.counts_responses().then_some(received.since_start.taken.into()),
             unanswered_for: unanswered.map(|time| now.saturating_sub(client.first_sent_after(time).unwrap_or(time))),
-            was_too_early: last_request.is_some_and(|sent_at| sent_at < offered_at),
+            was_too_early,
             handled: services.iter().filter_map(|service| service.callback()).max_by_key(|it| it.longest),
             response_waited,
             last_age: received.stats.last_age,
