@@ -290,7 +290,10 @@ class TopicRun:
                 # A bridge may report a message that the QoS did not promise to this reader.
                 allowed += ("partly",)
             # `shoal why` may report that the depth has replaced a part of the burst.
-            causes: dict[str, tuple[str, ...]] = {} if arrived.issuperset(owed) else {"slow-reader": ARRIVE_WITH_GAPS}
+            # A bound also replaces messages before the filter has seen them.
+            skips_unfiltered = combination.reader == "filtered" and combination.bounds == "keep-last"
+            may_skip = skips_unfiltered or not arrived.issuperset(owed)
+            causes: dict[str, tuple[str, ...]] = {"slow-reader": ARRIVE_WITH_GAPS} if may_skip else {}
             if not IS_LONG:
                 # A node that has waited for a CPU is late.
                 causes["late"] = ("yes-but",)
