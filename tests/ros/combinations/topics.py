@@ -291,7 +291,8 @@ class TopicRun:
                 allowed += ("partly",)
             # `shoal why` may report that the depth has replaced a part of the burst.
             # A bound also replaces messages before the filter has seen them.
-            skips_unfiltered = combination.reader == "filtered" and combination.bounds == "keep-last"
+            exceeds_bound = combination.bounds == "keep-last" and burst_length(world) > model.reader_depth(combination)
+            skips_unfiltered = combination.reader == "filtered" and exceeds_bound
             may_skip = skips_unfiltered or not arrived.issuperset(owed)
             causes: dict[str, tuple[str, ...]] = {"slow-reader": ARRIVE_WITH_GAPS} if may_skip else {}
             if not IS_LONG:
