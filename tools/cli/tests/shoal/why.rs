@@ -128,6 +128,20 @@ fn a_service_without_a_server_and_one_that_is_misspelt() {
 }
 
 #[test]
+fn the_answer_for_a_node_says_where_its_missing_peer_could_be() {
+    for (plan, cause) in [("a; cli /add", "no-server"), ("a; sub /add", "nobody")] {
+        let root = Root::new();
+        let _peer = Peer::start(&root, plan);
+        for name in ["/add", "/a"] {
+            let said = why(&root, &[name]);
+            let findings = said["findings"].as_array().expect("a list");
+            assert_eq!(findings[0]["cause"], cause, "{said:#}");
+            assert!(findings.iter().any(|finding| finding["cause"] == "no-bridge"), "{said:#}");
+        }
+    }
+}
+
+#[test]
 fn what_a_process_does_not_hear_from_itself() {
     check(&["a; pub /x; sub /x ignore_local"], &["/x"], "own-process", &["ignore_local_publications"]);
 }

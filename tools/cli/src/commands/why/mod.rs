@@ -46,7 +46,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let question = Question::new(&host, place.domain(), &options.name, options.node.as_deref());
     let node = NodeReport::of(&question);
     let answer = match &node {
-        Some(node) => Answer::about(node.node, &node.name, &node.topics, &host, &location.root),
+        Some(node) => Answer::about(node.node, &node.name, &node.topics, &question, &location),
         None => Answer::to(&question, &location),
     };
     let answer = answer.with_removed(removed::of_domain(&location, &host, place.domain()));

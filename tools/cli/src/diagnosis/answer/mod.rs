@@ -17,14 +17,13 @@ use super::cause::topic::{Topic, TopicKind};
 use super::cause::{action, duplicates, ended, isolation, network, node_state, upstream};
 use super::finding::{joined, remark, sort_by_verdict, Cause, Finding, Level, Verdict};
 use super::latency::paths;
-use super::observe::{Endpoint, Host};
+use super::observe::Endpoint;
 use super::role::Role;
 use super::space::full;
 use super::stages::LATE;
 use crate::format::{count, distinct, latency, list, plural_noun, rate, span};
 use serde_json::{json, Value};
 use shoal_rmw::tools::DomainLocation;
-use std::path::Path;
 
 pub struct Answer {
     pub verdict: Verdict,
@@ -40,7 +39,7 @@ impl Answer {
         let mut findings: Vec<Finding> = full(&location.root, question.host).into_iter().collect();
         let Some(topic) = question.topic() else {
             findings.insert(0, unknown_name::finding(question));
-            return Answer::of(findings, false).with_possible_reasons(question, location);
+            return Answer::of(findings, false).with_possible_reasons(&question.name, question, location);
         };
         // For an action, `topic` is its goal service. The action's other services and topics can break it too.
         let other_parts = action::findings(&topic, question.node.as_deref());
@@ -70,14 +69,20 @@ impl Answer {
         } else {
             Answer::of(findings, has_evidence)
         };
-        answer.with_upstream(&topic).with_possible_reasons(question, location)
+        answer.with_upstream(&topic).with_possible_reasons(&question.name, question, location)
     }
 
     /// The answer for a node: whether something is wrong on one of `topics`, which are narrowed to that node.
-    pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>], host: &Host, root: &Path) -> Answer {
-        let domain = node.domain;
+    pub fn about(
+        node: Endpoint<'_>,
+        name: &str,
+        topics: &[Topic<'_>],
+        question: &Question<'_>,
+        location: &DomainLocation,
+    ) -> Answer {
+        let (host, domain) = (question.host, node.domain);
         let is_node = |other: &str| other == name;
-        let mut findings: Vec<Finding> = full(root, host).into_iter().collect();
+        let mut findings: Vec<Finding> = full(&location.root, host).into_iter().collect();
         findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         // `own` collects the findings about the node. `joined` merges those with the same cause and subject. With
@@ -127,9 +132,12 @@ impl Answer {
             let text = format!("the node {name} runs, and nothing is wrong with its topics and services");
             return Answer { verdict: Verdict::Yes, text, findings };
         }
-        let answer = Answer::of(findings, is_working);
-        match topics.first() {
-            Some(topic) => answer.with_upstream(topic),
+        let mut answer = Answer::of(findings, is_working);
+        if let Some(topic) = topics.first() {
+            answer = answer.with_upstream(topic);
+        }
+        match answer.first().filter(|first| first.cause.is_absence()).and_then(|first| first.name.clone()) {
+            Some(missing) => answer.with_possible_reasons(&missing, question, location),
             None => answer,
         }
     }
@@ -175,16 +183,16 @@ impl Answer {
         self.with_notes(causes)
     }
 
-    /// If a finding says that an endpoint is missing, adds where it could be. The likeliest reasons are inserted before
-    /// that finding: a bridge blocks the name, or nodes have another `/dev/shm` or are systemd services. The rest is
-    /// appended. Answers without a missing endpoint get only the notes on bridges.
-    fn with_possible_reasons(mut self, question: &Question<'_>, location: &DomainLocation) -> Answer {
+    /// If a finding says that an endpoint of `name` is missing, adds where it could be. The likeliest reasons are
+    /// inserted before that finding: a bridge blocks the name, or nodes have another `/dev/shm` or are systemd
+    /// services. The rest is appended. Answers without a missing endpoint get only the notes on bridges.
+    fn with_possible_reasons(mut self, name: &str, question: &Question<'_>, location: &DomainLocation) -> Answer {
         let (host, domain_id) = (question.host, question.domain_id);
         if self.findings.first().is_some_and(|finding| matches!(finding.cause, Cause::Ended | Cause::OnlyViewed)) {
             // A node may have been started in a shell without RMW_IMPLEMENTATION.
             self = self.with_notes(isolation::other_middleware(host, domain_id));
         }
-        let bridges = question.domain.into_iter().flat_map(|domain| obstacles(domain, &question.name));
+        let bridges = question.domain.into_iter().flat_map(|domain| obstacles(domain, name));
         let Some(absence) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
             self.findings.extend(bridges);
             if self.first().is_some_and(|first| first.cause.may_be_remote()) {
@@ -195,7 +203,7 @@ impl Answer {
         let number = domain_id.parse().ok().filter(|number| host.other_shm.contains(number));
         let verdict = self.findings[absence].verdict;
         let elsewhere = number.map(other_shm).into_iter().chain(isolation::services(location));
-        let reasons = bridges.chain(elsewhere.map(|reason| reason.topic(&question.name)));
+        let reasons = bridges.chain(elsewhere.map(|reason| reason.topic(name)));
         // The reasons are at least notes: a more serious level is the lesser one.
         let level = self.findings[absence].level.min(Level::Note);
         self.findings.splice(absence..absence, reasons.map(|reason| reason.level(level).verdict(verdict)));
@@ -209,9 +217,9 @@ impl Answer {
         self.findings.extend(network);
         self.findings.extend(isolation::hidden_users(host, domain_id));
         self.findings.extend(isolation::other_middleware(host, domain_id));
-        self.findings.extend(question.domain.and_then(|domain| ended::last_death(host, domain, &question.name)));
+        self.findings.extend(question.domain.and_then(|domain| ended::last_death(host, domain, name)));
         match question.domain.filter(|domain| isolation::has_nodes(domain)) {
-            Some(domain) => self.findings.extend(node_state::inactive(domain, |_| true)),
+            Some(domain) => self = self.with_notes(node_state::inactive(domain, |_| true)),
             None => {
                 self.findings.extend(isolation::other_domains(host, domain_id));
                 self.findings.extend(isolation::other_directory(location, host, domain_id));
