@@ -1,4 +1,4 @@
-"""Peers come and go. The threads, descriptors and memory of the bridge that stays have to be flat."""
+"""Peers come and go. The threads, descriptors and memory of the bridge that stays have to be nearly flat."""
 import os
 import time
 
@@ -12,6 +12,7 @@ PERIOD = 8
 
 #: How much more the bridge may use in the last third of the scene than in the second. A peer is remembered for up to
 #: 20 minutes, so the first third of an hour does not count. Zenoh starts and ends a few threads as it needs them.
+#: The limit for memory includes what Zenoh's routing table keeps of each peer (docs/reference/limits.md).
 SLACK = {"threads": 2, "descriptors": 2, "kB of memory": 1000, "kB of shared memory": 1000}
 
 
