@@ -53,13 +53,7 @@ add_custom_target(build_with_cargo ALL
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
 
 # The bridge contains Zenoh, which takes longer to compile than all the rest.
-file(STRINGS tools/bridges/zenoh/Cargo.toml oldest REGEX "^rust-version")
-string(REGEX MATCH "[0-9.]+" oldest "${oldest}")
-execute_process(COMMAND "${cargo}" --version OUTPUT_VARIABLE cargo_version)
-string(REGEX MATCH "[0-9.]+" cargo_version "${cargo_version}")
-if(SHOAL_WITH_BRIDGE STREQUAL "" AND cargo_version VERSION_LESS oldest)
-  message(WARNING "shoal-bridge is left out: it needs cargo ${oldest} or newer.")
-elseif(NOT SHOAL_WITH_BRIDGE STREQUAL "OFF")
+if(NOT SHOAL_WITH_BRIDGE STREQUAL "OFF")
   add_bridge()
   add_dependencies(bridge build_with_cargo)
 endif()

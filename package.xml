@@ -11,7 +11,7 @@
   <buildtool_depend>ament_cmake</buildtool_depend>
   <buildtool_depend>ament_cmake_python</buildtool_depend>
 
-  <!-- The default cargo of Ubuntu 24.04 is too old. packaging/check names the package of a newer one. -->
+  <!-- Ubuntu's default cargo is too old. packaging/check shows how to get a newer one. -->
   <build_depend>cargo</build_depend>
   <build_depend>libclang-dev</build_depend>
   <build_depend>rosidl_runtime_cpp</build_depend>

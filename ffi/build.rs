@@ -160,8 +160,6 @@ fn generate(headers: &[PathBuf], out: &Path) -> Result<String, String> {
         .blocklist_var("rmw_qos_profile_.*")
         // `src/sys` maps `ShoalSpan` to the type `Span` of `shoal_rmw`, so bindgen must not define it.
         .blocklist_type("ShoalSpan")
-        // The plugin does not use this table. Its functions take `long double`, of which older compilers warn.
-        .opaque_type("rosidl_dynamic_typesupport_serialization_support_interface_s")
         .parse_callbacks(Box::new(ReturnCodes))
         .rust_target(bindgen::RustTarget::stable(85, 0).map_err(|e| e.to_string())?);
     for family in ["rmw", "rcutils", "rosidl", "shoal", "RMW", "RCUTILS", "ROSIDL", "SHOAL"] {

@@ -42,7 +42,8 @@ pub fn shown(paths: &[PathBuf]) -> String {
 pub fn select_libclang(workspace: &Path) {
     let laid = workspace.join("target/ros/libclang");
     if env::var_os("LIBCLANG_PATH").is_none() && laid.join("libclang.so").is_file() {
-        env::set_var("LIBCLANG_PATH", laid);
+        // SAFETY: the build script has one thread.
+        unsafe { env::set_var("LIBCLANG_PATH", laid) };
     }
 }
 

@@ -92,8 +92,6 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      # The stage `asan` needs it.
-      - run: rustup toolchain install nightly --profile minimal
       - uses: ./.github/actions/as-root
         with:
           run: cargo xtask test --long --strict
@@ -144,6 +142,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: dtolnay/rust-toolchain@stable
       - name: Install the tools
         run: |
           # shellcheck source=/dev/null

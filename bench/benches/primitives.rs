@@ -3,15 +3,15 @@
 use std::hint::black_box;
 use std::sync::Arc;
 
-use criterion::{criterion_group, criterion_main, BenchmarkId, Criterion, Throughput};
+use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use shoal_rmw::cdr::{Extent, Field, Kind, Layout, Plan};
 use shoal_rmw::{
-    Context, ContextOptions, Discovery, Encapsulation, Node, Outgoing, Publisher, Qos, Subscription,
-    SubscriptionOptions, TypeHash, TypeInfo, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Encapsulation, Node, Outgoing, Publisher, Qos, Subscription,
+    SubscriptionOptions, TypeHash, TypeInfo,
 };
 use shoal_shm::arena::Arena;
 use shoal_shm::doorbell::Doorbell;
-use shoal_shm::hazard::{scan, HazardTable};
+use shoal_shm::hazard::{HazardTable, scan};
 use shoal_shm::ring::{SlotMeta, Writer};
 use shoal_shm::sync::{AtomicU32, AtomicU64};
 use shoal_shm::unread;
@@ -135,7 +135,7 @@ fn cdr(c: &mut Criterion) {
     let field = |i: usize| Field {
         name: format!("f{i}"),
         offset: i * 8,
-        kind: Kind::Primitive { width: if i % 2 == 0 { 1 } else { 8 } },
+        kind: Kind::Primitive { width: if i.is_multiple_of(2) { 1 } else { 8 } },
         extent: Extent::One,
     };
     let fields = (0..FIELDS).map(field).collect();

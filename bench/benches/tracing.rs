@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use libc::{RTLD_LAZY, RTLD_NOLOAD};
 use libloading::os::unix::Library;
 use nix::sys::time::TimeValLike;
-use nix::time::{clock_gettime, ClockId};
+use nix::time::{ClockId, clock_gettime};
 use shoal_bench::rmw_api::{Message, MessageType, Profile, Publisher, Rmw, Session, Subscription};
 use shoal_test_support::TempDir;
 
@@ -69,9 +69,9 @@ fn load_tracetools(must_record: bool) -> Result<()> {
     let records = unsafe {
         let library = Library::new(Path::new(&name))?;
         // The plugin searches for the library under this name.
-        Library::open(Some("libtracetools.so"), RTLD_LAZY | RTLD_NOLOAD).map_err(|_| {
-            "link this libtracetools with -Wl,-soname,libtracetools.so; else the plugin does not see it"
-        })?;
+        Library::open(Some("libtracetools.so"), RTLD_LAZY | RTLD_NOLOAD).map_err(
+            |_| "link this libtracetools with -Wl,-soname,libtracetools.so; else the plugin does not see it",
+        )?;
         let records = library.get::<unsafe extern "C" fn() -> bool>(b"ros_trace_enabled_rmw_publish")?();
         std::mem::forget(library);
         records

@@ -1,9 +1,9 @@
 //! The first process of a container. It starts the nodes, and ends them after a signal.
 
-use crate::containers::{self, Role, Side, DOMAIN};
+use crate::containers::{self, DOMAIN, Role, Side};
 use crate::note::{Event, RecordWriter};
-use crate::problem::{at, Result};
-use nix::sys::signal::{kill, SigSet, Signal};
+use crate::problem::{Result, at};
+use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};

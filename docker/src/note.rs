@@ -1,7 +1,7 @@
 //! The records of all processes: lines of JSON on standard output. Containers keep this output, even if a process is
 //! killed.
 
-use nix::time::{clock_gettime, ClockId};
+use nix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::io::Write;
 

@@ -26,11 +26,7 @@ impl Problem {
     /// allow it.
     pub fn report(&self) -> i32 {
         eprintln!("containers: {self}");
-        if matches!(self, Problem::Refused(_)) {
-            77
-        } else {
-            1
-        }
+        if matches!(self, Problem::Refused(_)) { 77 } else { 1 }
     }
 }
 

@@ -1,8 +1,8 @@
 //! The part of a storm that concerns the second host: what has to arrive there, and what has to come from there.
 
-use crate::containers::{self, Container, BRIDGED};
+use crate::containers::{self, BRIDGED, Container};
 use crate::engine::Engine;
-use crate::judge::crossing::{sent_by, Crossing, LastSamples};
+use crate::judge::crossing::{Crossing, LastSamples, sent_by};
 use crate::judge::droppable::Droppable;
 use crate::problem::Result;
 use shoal_test_support::{patience, slowed};

@@ -1,13 +1,13 @@
 //! Starts all containers, pauses, kills and restarts them at random, fills their `/dev/shm`, and checks the records.
 
-use crate::containers::{self, Container, Role, BRIDGED, CONTAINERS, DOMAIN};
-use crate::engine::{apart, own_network, Docker, Engine, Namespaces, Verb};
+use crate::containers::{self, BRIDGED, CONTAINERS, Container, DOMAIN, Role};
+use crate::engine::{Docker, Engine, Namespaces, Verb, apart, own_network};
 use crate::judge::droppable::Droppable;
-use crate::judge::{judge, ContainerEnd, Verdict};
-use crate::note::{now, Event, Record, Span};
-use crate::problem::{at, Problem, Result};
+use crate::judge::{ContainerEnd, Verdict, judge};
+use crate::note::{Event, Record, Span, now};
+use crate::problem::{Problem, Result, at};
 use crate::second_host;
-use shoal_test_support::{patience, Rng};
+use shoal_test_support::{Rng, patience};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -121,11 +121,7 @@ impl Storm<'_> {
 
     /// The containers with a bridge.
     fn bridged(&self) -> &'static [Container] {
-        if self.options.second_host {
-            &BRIDGED
-        } else {
-            &[]
-        }
+        if self.options.second_host { &BRIDGED } else { &[] }
     }
 
     /// Waits until the second host, if there is one, sees the same nodes as the witness.
@@ -353,10 +349,11 @@ impl Storm<'_> {
 fn nodes_that_have_read(records: &str, since: u64) -> usize {
     let mut publications: HashMap<u64, usize> = HashMap::new();
     for line in records.lines().filter(|line| line.contains("Sent")) {
-        if let Ok(Record { life, what: Event::Sent { topic, during, .. } }) = serde_json::from_str(line) {
-            if topic.starts_with("/flow") && during.begin > since {
-                *publications.entry(life).or_default() += 1;
-            }
+        if let Ok(Record { life, what: Event::Sent { topic, during, .. } }) = serde_json::from_str(line)
+            && topic.starts_with("/flow")
+            && during.begin > since
+        {
+            *publications.entry(life).or_default() += 1;
         }
     }
     publications.values().filter(|count| **count >= 2).count()

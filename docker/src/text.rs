@@ -1,6 +1,6 @@
 //! Texts whose letters are all determined by their sender and number, so that a reader can check each letter.
 
-use shoal_tests::payload::{mix, Mark};
+use shoal_tests::payload::{Mark, mix};
 
 /// The text for `mark`, with at least `size` letters.
 pub fn text(mark: Mark, size: usize) -> String {

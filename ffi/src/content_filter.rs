@@ -4,8 +4,8 @@ use std::ffi::c_char;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use shoal_rmw::filter::{Filter, Portable, SampleFilter};
 use shoal_rmw::Incoming;
+use shoal_rmw::filter::{Filter, Portable, SampleFilter};
 
 use crate::boundary::{Failure, In, InOut};
 use crate::names::to_c;

@@ -27,7 +27,7 @@ use shoal_rmw::Gid;
 
 use crate::sys;
 pub(crate) use api::*;
-pub use identity::{mismatch, NAME};
+pub use identity::{NAME, mismatch};
 
 /// Whether this is Humble, whose client libraries do not ask for events about incompatible types.
 pub const IS_HUMBLE: bool = cfg!(not(ros_has = "rosidl_type_hash_t"));

@@ -6,8 +6,8 @@
 
 use std::ffi::{c_int, c_void};
 use std::panic::catch_unwind;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -52,7 +52,7 @@ struct Memberships {
     signal_threads: Option<Candidates>,
 }
 
-extern "C" {
+unsafe extern "C" {
     /// glibc's variant of `atexit` whose handler gets the exit status.
     fn on_exit(handler: extern "C" fn(c_int, *mut c_void), argument: *mut c_void) -> c_int;
 }

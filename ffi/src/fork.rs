@@ -11,7 +11,7 @@ use std::cell::RefCell;
 use std::panic::catch_unwind;
 use std::sync::Once;
 
-use shoal_rmw::{fork_generation, SharedBytes, Snapshot};
+use shoal_rmw::{SharedBytes, Snapshot, fork_generation};
 
 use crate::in_place::Arrays;
 use crate::{exit, log};

@@ -1,7 +1,7 @@
 //! Warnings and information that no return code can carry. They go to the ROS logger `rmw_shoal`, whose level
 //! `rmw_set_log_severity` sets.
 
-use std::ffi::{c_int, CString};
+use std::ffi::{CString, c_int};
 
 use crate::sys;
 

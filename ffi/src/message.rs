@@ -11,12 +11,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use shoal_rmw::cdr::{ArrayBuffer, BorrowedArray, Plan, Progress};
-use shoal_rmw::{Held, Incoming, Outgoing, CDR_LITTLE_ENDIAN};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Held, Incoming, Outgoing};
 
 use crate::boundary::{Failure, In, InOut};
 use crate::in_place::{self, Around, ArrayLoan, Arrays};
 use crate::sys;
-use crate::typesupport::{heap, MessageType};
+use crate::typesupport::{MessageType, heap};
 
 /// Bytes of the encapsulation header before every serialized message.
 const HEADER: usize = 4;

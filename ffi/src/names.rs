@@ -1,6 +1,6 @@
 //! Names that C passes, checked by the functions of the installed rmw library.
 
-use std::ffi::{c_char, c_int, CStr, CString};
+use std::ffi::{CStr, CString, c_char, c_int};
 
 use crate::boundary::{Failure, In};
 use crate::sys;

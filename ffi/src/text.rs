@@ -1,6 +1,6 @@
 //! Converts C strings to Rust strings.
 
-use std::ffi::{c_char, CStr};
+use std::ffi::{CStr, c_char};
 
 /// The characters of an array up to its first NUL.
 pub fn from_array(array: &[c_char]) -> String {

@@ -5,14 +5,14 @@
 //! searches for the functions when the first context is created. If a function is missing, its event is never recorded.
 //! Sends are recorded before they happen.
 
-use std::ffi::{c_void, CString};
+use std::ffi::{CString, c_void};
 use std::mem::{transmute, transmute_copy};
 use std::sync::OnceLock;
 
 use shoal_rmw::{Encapsulation, Gid, MessageInfo, Outgoing, ServiceInfo, Stamp};
 
 use crate::boundary::In;
-use crate::distribution::{client_of, tracepoint, IS_HUMBLE};
+use crate::distribution::{IS_HUMBLE, client_of, tracepoint};
 use crate::sys;
 
 /// A GID padded to the 24 bytes that it had in older distributions, which Jazzy's libtracetools still reads.

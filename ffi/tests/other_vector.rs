@@ -7,14 +7,14 @@ use std::ptr::null_mut;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use common::arrays::{Message, Pair, Type};
-use common::{ok, take_error, World};
+use common::{World, ok, take_error};
 use rmw_shoal::sys;
 use shoal_test_fixtures::loans::body;
 
 static CHECKS: AtomicUsize = AtomicUsize::new(0);
 
 /// Takes the place of the function in `bridge.cc`. The plugin logs a line each time that it gets this answer.
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn shoal_vector_is_three_addresses() -> bool {
     CHECKS.fetch_add(1, Ordering::Relaxed);
     false

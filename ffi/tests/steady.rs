@@ -13,7 +13,7 @@ use std::cell::Cell;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use common::{message_type, ok, take_error, Text, World};
+use common::{Text, World, message_type, ok, take_error};
 use rmw_shoal::sys;
 use system_calls::Calls;
 

@@ -4,7 +4,7 @@
 //! copy changes nothing, and a fill would destroy the source.
 
 use std::cell::Cell;
-use std::ffi::{c_void, CStr};
+use std::ffi::{CStr, c_void};
 use std::ptr::null_mut;
 
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
@@ -23,7 +23,7 @@ thread_local! {
 }
 
 /// Takes the place of C++'s `operator new`, in the plugin and in the libraries that this program loads.
-#[export_name = "_Znwm"]
+#[unsafe(export_name = "_Znwm")]
 extern "C" fn operator_new(size: usize) -> *mut c_void {
     if size >= LONG && !TARGET.get().is_null() {
         TARGET.replace(null_mut()).cast()

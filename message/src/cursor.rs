@@ -166,7 +166,7 @@ impl<'a> CdrCursor<'a> {
     /// A wide string in UTF-8. Half of a surrogate pair becomes the replacement character.
     pub fn wide_string(&mut self) -> Option<Cow<'a, [u8]>> {
         let order = self.order;
-        let units: Vec<_> = self.wide_units()?.chunks_exact(4).map(|unit| order.bits(unit) as u16).collect();
+        let units: Vec<_> = self.wide_units()?.as_chunks::<4>().0.iter().map(|unit| order.bits(unit) as u16).collect();
         Some(String::from_utf16_lossy(&units).into_bytes().into())
     }
 

@@ -95,7 +95,7 @@ impl Manifest {
 
 /// Encodes a value of this module.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, Vec::new()).unwrap_or_default()
+    postcard::to_vec(value).unwrap_or_default()
 }
 
 /// Decodes a value of this module. `None`: the bytes are damaged.

@@ -179,11 +179,7 @@ impl IdlParser<'_> {
     }
 
     fn string_bound(&mut self) -> Option<Option<usize>> {
-        if self.accept("<") {
-            self.bound()
-        } else {
-            Some(None)
-        }
+        if self.accept("<") { self.bound() } else { Some(None) }
     }
 
     /// Reads a bound and the `>` after it. Decoding needs no bounds, so a non-numeric one gives `Some(None)`.

@@ -21,11 +21,11 @@ pub mod msg;
 mod path;
 mod versions;
 
-pub use cdr::incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
-pub use cursor::{ByteOrder, CdrCursor, CdrWriter, Number, MAX_NESTING};
+pub use cdr::incoming::{CDR_LITTLE_ENDIAN, Encapsulation, Incoming};
+pub use cursor::{ByteOrder, CdrCursor, CdrWriter, MAX_NESTING, Number};
 pub use field::{Container, Element, Field, FieldType, Scalar};
 pub use key::{Key, KeyEncoding, KeyFields};
-pub use model::{TypeModel, PLACEHOLDER};
+pub use model::{PLACEHOLDER, TypeModel};
 pub use path::{FieldPath, PathStep, Segment};
 pub use shoal_registry::TypeHash;
 pub use versions::describe_differences;

@@ -7,7 +7,7 @@ use std::fmt::Write;
 use shoal_registry::TypeHash;
 
 use crate::field::{Container, Element, Field, FieldType, Scalar};
-use crate::model::{TypeModel, PLACEHOLDER};
+use crate::model::{PLACEHOLDER, TypeModel};
 
 /// A description names at most this many differences.
 const MAX_DIFFERENCES: usize = 3;
@@ -48,10 +48,10 @@ fn differences(versions: [(&str, &[Field]); 2], in_type: &str) -> Vec<String> {
             found.push(format!("the field `{name}`{in_type} is {own} for {first_user} and {other} for {second_user}"));
         }
     }
-    if let Some((one, other)) = first.iter().zip(second).find(|(one, other)| one.name != other.name) {
-        if found.is_empty() {
-            found.push(format!("the fields `{}` and `{}`{in_type} are in another order", one.name, other.name));
-        }
+    if let Some((one, other)) = first.iter().zip(second).find(|(one, other)| one.name != other.name)
+        && found.is_empty()
+    {
+        found.push(format!("the fields `{}` and `{}`{in_type} are in another order", one.name, other.name));
     }
     found
 }

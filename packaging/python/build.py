@@ -85,7 +85,7 @@ class Files(BuildHookInterface[Any]):
         prebuilt = prebuilt_bridge()
         is_bridge = self.metadata.name == BRIDGE_WHEEL
         files = {} if is_bridge else build_plugin()
-        if is_bridge or wants_bridge():
+        if is_bridge or os.environ.get("SHOAL_WITH_BRIDGE") != "OFF":
             files["shoal-bridge"] = prebuilt or build_bridge()
         stripped = [strip(file, folder / name) for name, file in files.items()]
         build_data["pure_python"] = False
@@ -175,16 +175,6 @@ def prebuilt_bridge() -> Path | None:
         sys.exit(f"rmw-shoal: SHOAL_WITH_BRIDGE is '{value}': set it to ON, to OFF, or to the absolute path of a "
                  "shoal-bridge that is built already")
     return Path(value)
-
-
-def wants_bridge() -> bool:
-    if value := os.environ.get("SHOAL_WITH_BRIDGE"):
-        return value != "OFF"
-    if check("bridge").returncode == 0:
-        return True
-    oldest = manifest_value(ROOT / "tools/bridges/zenoh", "rust-version")
-    print(f"rmw-shoal: shoal-bridge is left out: it needs cargo {oldest} or newer", file=sys.stderr)
-    return False
 
 
 def build(cargo: Path, arguments: list[str], variables: dict[str, str]) -> dict[str, Path]:

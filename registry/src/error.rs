@@ -1,6 +1,6 @@
 //! Why joining a domain or claiming a slot failed, and what the user can do about it.
 
-use shoal_shm::segment::{with_remedy, CreateError, DirError, OpenError};
+use shoal_shm::segment::{CreateError, DirError, OpenError, with_remedy};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 
 use crate::diagnostics::observer::{ContextLife, ContextView, Observer};
 use crate::graph::entity::SlotId;
-use crate::layout::{ContextState, COUNTERS, LOCK, MAX_CONTEXTS};
+use crate::layout::{COUNTERS, ContextState, LOCK, MAX_CONTEXTS};
 use crate::memory::closed_writers::Lingering;
 use crate::registry::Registry;
 use crate::wakeup::waker::Waker;
@@ -196,7 +196,7 @@ fn member(index: u16, incarnation: u16) -> Member {
 mod models {
     use super::*;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc, Witness};
+    use shoal_shm::sync::{Arc, Witness, thread};
 
     /// One thread writes a witness (a cell at which loom reports unordered accesses) and then adds to a counter.
     /// Another thread sees the new count and reads the witness.

@@ -29,31 +29,31 @@ mod wakeup;
 
 pub use diagnostics::entity_stats::{Departed, EntityStats};
 pub use diagnostics::loss_cause::{LossCause, LossCauses};
-pub use diagnostics::observer::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
+pub use diagnostics::observer::{ContextLife, ContextView, ObserveError, Observer, has_survivors, layout_version};
 pub use diagnostics::reader_stats::{AgeSum, Skips, TakeCounts};
-pub use diagnostics::version::{set_distribution, Version};
+pub use diagnostics::version::{Version, set_distribution};
 pub use error::{ClaimError, JoinError};
-pub use extensions::{Consumers, Counters, PlayerLock, RunView, Turns, COUNTER_COUNT};
+pub use extensions::{COUNTER_COUNT, Consumers, Counters, PlayerLock, RunView, Turns};
 pub use graph::end_state::{Days, Ending, Endings, EntityState};
-pub use graph::entity::{gid, Kind, Registration, SlotId};
+pub use graph::entity::{Kind, Registration, SlotId, gid};
 pub use graph::identity::{Gid, TypeHash};
 pub use graph::lookup::{Found, Graph};
 pub use graph::own_slot::OwnSlot;
 pub use graph::slots::Slots;
 pub use graph::snapshot::{Detail, Usage};
 pub use layout::{Dropped, Gone, HotCell, KnownCell, KnownSlot, Notice, Record, SlotState, SlotWords};
-pub use matching::hash::{match_key, TopicHash};
-pub use matching::hot_qos::{ArrayUse, HotQos, Interest, FLAG_PASSIVE, FLAG_REMOTE};
+pub use matching::hash::{TopicHash, match_key};
+pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, HotQos, Interest};
 pub use matching::qos;
 pub use matching::qos::{
-    qos_compatible, Durability, History, Liveliness, PolicyKind, Qos, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH,
+    Durability, History, KEEP_ALL_DEPTH, Liveliness, PolicyKind, Qos, Reliability, SERVICE_DEPTH, qos_compatible,
 };
 pub use membership::capability::{Capabilities, Capability};
 pub use membership::domain_files::{AbandonedDomain, JoinOptions};
 pub use memory::closed_writers::Lingering;
-pub use memory::followers::{follower_slot, Followers, FOLLOWERS, NEWCOMERS};
+pub use memory::followers::{FOLLOWERS, Followers, NEWCOMERS, follower_slot};
 pub use memory::hazards::HazardScan;
-pub use memory::retention::{retention, Rank, ReaderFacts, Retention, SampleKind, WriterFacts};
+pub use memory::retention::{Rank, ReaderFacts, Retention, SampleKind, WriterFacts, retention};
 pub use memory::shortage::{Shortage, Unread};
 pub use process::Process;
 pub use registry::Registry;

@@ -11,7 +11,7 @@ use crate::graph::lookup::Graph;
 use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
 use crate::layout::{
-    effective_uid, open_process, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords, BLOCK,
+    BLOCK, ContextEntry, ContextState, KnownSlot, Map, SlotWords, effective_uid, open_process, random_u64,
 };
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::membership::domain_files::{Arrival, Entered};
@@ -23,10 +23,10 @@ use crate::removed_files::warnings::Removals;
 use crate::wakeup::handshake::set_request;
 use parking_lot::Mutex;
 use shoal_shm::crash_point;
-use shoal_shm::doorbell::{DoorbellId, Doorbells, Parked, Parking, DOORBELLS};
+use shoal_shm::doorbell::{DOORBELLS, DoorbellId, Doorbells, Parked, Parking};
 use shoal_shm::futex::Deadline;
 use shoal_shm::hazard::HazardTable;
-use shoal_shm::lock::{has_forked_since, LockFile};
+use shoal_shm::lock::{LockFile, has_forked_since};
 use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::timeline::{Step, Timeline};
@@ -366,9 +366,5 @@ fn pid_namespace() -> Option<u32> {
 fn first_hint(slots: usize, context: u16) -> usize {
     let last_block = slots.saturating_sub(1) / BLOCK * BLOCK;
     let spread = last_block + usize::from(context) * 16;
-    if spread < slots {
-        spread
-    } else {
-        last_block
-    }
+    if spread < slots { spread } else { last_block }
 }

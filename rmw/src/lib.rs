@@ -28,13 +28,13 @@ mod writing;
 pub use domain::callbacks::interface::Callback;
 pub use domain::context::{Context, ContextOptions};
 pub use domain::graph;
-pub use domain::matching::{describe_process, FindType};
+pub use domain::matching::{FindType, describe_process};
 pub use domain::place::Discovery;
 #[doc(hidden)]
 pub use domain::wakeup::adaptive_spin::sleep_at_once;
 pub use entities::client::Client;
-pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::events::Event;
+pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::extensions::attachments::read_endpoint_note;
 pub use entities::extensions::stream::Stream;
 pub use entities::extensions::stream_reader::StreamReader;
@@ -51,14 +51,14 @@ pub use reading::data_reader::fate::Fates;
 pub use reading::data_reader::streams::StreamEvent;
 pub use reading::data_reader::work::WorkItem;
 pub use reading::loan::{Copier, Held, Holder};
-pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
+pub use shoal_message::{CDR_LITTLE_ENDIAN, Encapsulation, Incoming, Key, KeyFields, cdr, filter};
 pub use shoal_registry::{
-    qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, LossCause, PolicyKind, Qos,
-    Reliability, SlotState, TypeHash, KEEP_ALL_DEPTH,
+    ArrayUse, Detail, Durability, Ending, Gid, History, KEEP_ALL_DEPTH, Kind, Liveliness, LossCause, PolicyKind, Qos,
+    Reliability, SlotState, TypeHash, qos_compatible,
 };
 pub use shoal_shm::background;
 pub use shoal_shm::futex::Deadline;
-pub use shoal_shm::lock::{fork_generation, ForkSafe};
+pub use shoal_shm::lock::{ForkSafe, fork_generation};
 pub use shoal_shm::procfs;
 pub use shoal_shm::ring::Payload;
 pub use shoal_shm::segment::Snapshot;
@@ -69,16 +69,16 @@ pub use values::config::ignored;
 pub use values::error::{Error, ErrorKind, Result};
 pub use values::machine;
 pub use values::messages::{
-    check_loanable, Attachment, AttachmentSink, Audience, AudienceMember, MessageInfo, Outgoing, ServiceInfo,
-    SharedBytes, Sink, Stamp, TypeInfo,
+    Attachment, AttachmentSink, Audience, AudienceMember, MessageInfo, Outgoing, ServiceInfo, SharedBytes, Sink, Stamp,
+    TypeInfo, check_loanable,
 };
 pub use values::options::{JournalOptions, LagBounds, WhenBehind};
 pub use values::plugin_label::Label;
 pub use waiting::active::Wanted;
-pub use waiting::anchor::{outdate_caches, Anchor};
+pub use waiting::anchor::{Anchor, outdate_caches};
 pub use waiting::cache::{CachedWait, WaitCache};
 pub use waiting::entries::WaitCounts;
-pub use waiting::interrupt_mode::{is_interrupted, InterruptMode};
+pub use waiting::interrupt_mode::{InterruptMode, is_interrupted};
 pub use waiting::wait::{wait, wait_in};
 pub use waiting::waitable::Waitable;
 pub use writing::data_writer::flow::{Offered, StreamState};

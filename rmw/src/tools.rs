@@ -13,19 +13,19 @@
 
 // Observing
 pub use crate::domain::matching::{
-    advice_on_changed_type, changed_fields, ignores_own_context, is_lossless, kept, remote_identity, TypeUser,
+    TypeUser, advice_on_changed_type, changed_fields, ignores_own_context, is_lossless, kept, remote_identity,
 };
 pub use crate::domain::memory::peer_mappings::{PeerMemory, Peers};
 pub use crate::domain::neighbours;
 pub use crate::domain::notes::read_note;
-pub use crate::domain::place::{domain_id, DomainLocation};
+pub use crate::domain::place::{DomainLocation, domain_id};
 pub use crate::values::clock::wall_at;
 pub use crate::values::config::file::{configured_journals, configured_qos};
 pub use crate::values::config::qos::QosOverride;
 pub use crate::values::config::text::{full_name as toml_name, toml_error, toml_text};
 
 // Tapping
-pub use crate::domain::extensions::keys::{installed_keys, MAX_KEYS};
+pub use crate::domain::extensions::keys::{MAX_KEYS, installed_keys};
 pub use crate::journal::stored::{JournalFile, JournalMessage, JournalTopic};
 pub use crate::reading::data_reader::extensions::Origin;
 pub use crate::reading::data_reader::setup::TapScope;

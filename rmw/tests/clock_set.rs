@@ -4,11 +4,11 @@
 //! This program replaces `clock_gettime` for the whole process, so it has no other tests.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use common::queues::{claim, queue, wait_for, worker, Other};
+use common::queues::{Other, claim, queue, wait_for, worker};
 use common::*;
 use parking_lot::Mutex;
 use shoal_rmw::{
@@ -24,7 +24,7 @@ const MOMENT: Duration = Duration::from_millis(20);
 static SET_BY: AtomicI64 = AtomicI64::new(0);
 
 /// Replaces libc's function in the whole program, also for the standard library.
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int {
     // SAFETY: the kernel checks the pointer, and has written the time where it reports success.
     unsafe {

@@ -6,8 +6,8 @@ use std::fs::File;
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::time::Duration;
 
-use shoal_rmw::{graph, wait, Client, Error, History, Qos, Service, Subscription, Waitable};
-use shoal_test_fixtures::loans::{borrower, lender, send_loan, take_loan, LARGE};
+use shoal_rmw::{Client, Error, History, Qos, Service, Subscription, Waitable, graph, wait};
+use shoal_test_fixtures::loans::{LARGE, borrower, lender, send_loan, take_loan};
 use shoal_test_fixtures::{self as common, *};
 use shoal_test_support::patience;
 

@@ -35,12 +35,12 @@ macro_rules! crash_point {
 pub fn step(_: &'static str) {}
 
 #[cfg(feature = "crash-steps")]
-pub use steps::{count, observe, step, Action};
+pub use steps::{Action, count, observe, step};
 
 #[cfg(feature = "crash-steps")]
 mod steps {
-    use std::sync::atomic::{AtomicU64, Ordering};
     use std::sync::OnceLock;
+    use std::sync::atomic::{AtomicU64, Ordering};
 
     static STEPS: AtomicU64 = AtomicU64::new(0);
     static PLAN: OnceLock<Option<Plan>> = OnceLock::new();
@@ -126,7 +126,7 @@ mod steps {
 #[cfg(all(test, feature = "crash-steps"))]
 mod tests {
     use crate::testing::{role, role_root};
-    use shoal_test_support::{watchdog, TempDir};
+    use shoal_test_support::{TempDir, watchdog};
     use std::os::unix::process::ExitStatusExt;
 
     #[test]

@@ -1,7 +1,7 @@
 //! The evictor's side of [offers](crate::offer): reading the offers of a context, and freeing one of its blocks.
 
 use crate::crash_point;
-use crate::offer::{self, entry_at, Entry, EvictableBlock, Full, MAX_FILES};
+use crate::offer::{self, Entry, EvictableBlock, Full, MAX_FILES, entry_at};
 use crate::ring::{self, ChunkRef};
 use crate::segment::{DomainDir, Segment};
 

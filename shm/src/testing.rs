@@ -3,7 +3,7 @@
 pub(crate) mod memory;
 
 use crate::segment::{Access, DomainDir};
-use shoal_test_support::{parameter, TempDir};
+use shoal_test_support::{TempDir, parameter};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;

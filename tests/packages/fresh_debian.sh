@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs a minimal Debian, copies this work tree into it without .git, installs what packaging/check asks for, and
-# runs the README's `cargo xtask` commands as written. The last line has their times. Needs root, debootstrap, and
-# a debian-archive-keyring that has the keys of that release.
+# Installs a minimal Debian, and copies this machine's Rust and this work tree without .git into it. Then it installs
+# what packaging/check asks for, and runs the README's `cargo xtask` commands as written. The last line has their times.
+# Needs root, debootstrap, a Rust from rustup, and a debian-archive-keyring that has the keys of that release.
 #
 # usage: fresh_debian.sh bookworm|trixie user|root FOLDER
 #
@@ -32,6 +32,7 @@ for file in /etc/hosts /etc/pip.conf /etc/ssl/certs/ca-certificates.crt; do
     if [ -f $file ]; then cp $file "$root$file"; fi
 done
 mapfile -t inherited < <(env | grep -iE '^((https?|no)_proxy|PIP_INDEX_URL|SHOAL_TEST_SLOWDOWN)=')
+cp --recursive "$(rustc --print sysroot)"/{bin,lib} "$root/usr/local"
 mkdir "$root/rmw_shoal"
 tar --create --directory "$tree" --exclude=./{.git,.venv,target,build,install,log} --exclude-caches-all . |
     tar --extract --directory "$root/rmw_shoal"

@@ -1,7 +1,7 @@
 //! Gives a test program a domain of its own, with small helpers for its processes.
 
 use shoal_rmw::{
-    Context, ContextOptions, Discovery, Encapsulation, Incoming, Node, Outgoing, Result, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Encapsulation, Incoming, Node, Outgoing, Result,
 };
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -10,11 +10,7 @@ use std::sync::Arc;
 
 /// Runs `body` with its own directory in shared memory, which goes with this process. Child processes use it, too.
 pub fn in_own_directory(body: impl FnOnce(&Path) -> bool) -> ExitCode {
-    if body(shoal_test_support::domain_root()) {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if body(shoal_test_support::domain_root()) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// The size in bytes of all files below `root`.

@@ -1,6 +1,6 @@
 //! Messages whose bytes are all determined by their sender and number, so that a reader can check each byte.
 
-use shoal_rmw::{Encapsulation, Outgoing, Result, CDR_LITTLE_ENDIAN};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Encapsulation, Outgoing, Result};
 
 /// The size of the shortest message, which holds only the sender's ID, the message number and the length.
 pub const MIN_MESSAGE_BYTES: usize = 24;

@@ -3,12 +3,12 @@
 //!
 //! The listeners never poll, so a lost wake-up shows as a missing message.
 
-use crate::own::{ended, join, Number};
+use crate::own::{Number, ended, join};
 use crate::process::{die_with_parent, fork_into, shared, signal};
 use nix::sys::signal::Signal;
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
-use shoal_rmw::{wait, Publisher, Qos, Result, Subscription, SubscriptionOptions, Waitable};
+use shoal_rmw::{Publisher, Qos, Result, Subscription, SubscriptionOptions, Waitable, wait};
 use shoal_test_fixtures::bytes_type;
 use shoal_test_support::Rng;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -10,7 +10,7 @@ fn main() {
     println!("cargo::rerun-if-changed=src/protocol");
     let setting = |name: &str| var(name).unwrap_or_else(|_| panic!("cargo sets {name}"));
     let mut rustc = Command::new(setting("RUSTC"));
-    rustc.args(["preload/src/lib.rs", "--crate-name=shoal_sim", "--crate-type=cdylib", "--edition=2021"]);
+    rustc.args(["preload/src/lib.rs", "--crate-name=shoal_sim", "--crate-type=cdylib", "--edition=2024"]);
     rustc.args(["--target", &setting("TARGET"), "--out-dir", &setting("OUT_DIR")]);
     // A debugger and `pthread_cancel` unwind through the library's frames.
     rustc.args(["-Cpanic=abort", "-Cforce-unwind-tables=yes", "-Copt-level=2", "-Clto=fat", "-Cstrip=debuginfo"]);

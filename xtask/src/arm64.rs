@@ -3,9 +3,9 @@
 //! [`system`] runs them on a whole machine with 16 KiB pages, and [`user`] on a kernel without `futex_waitv`. Start
 //! reading at [`run`].
 //!
-//! The task is not part of `.ci/full`. It needs an x86-64 machine with Debian 12, Ubuntu 24.04 or newer, gcc, and
-//! `debian-archive-keyring`. It unpacks QEMU, the compilers and the kernel into `target/arm64`, which takes 3 GB. Some
-//! tests have time limits, so use a host that is not overloaded.
+//! The task is not part of `.ci/full`. It needs an x86-64 machine with Debian 12, Ubuntu 24.04 or newer, gcc, Rust's
+//! target for arm64, and `debian-archive-keyring`. It unpacks QEMU, the C compiler and the kernel into `target/arm64`,
+//! which takes 3 GB. Some tests have time limits, so use a host that is not overloaded.
 //!
 //! The emulation does not show:
 //! - Weak memory ordering. QEMU runs the loads and stores on x86-64 cores, which reorder far less than arm64 cores. So

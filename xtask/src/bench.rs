@@ -1,6 +1,6 @@
 //! Builds and runs the benchmarks. `cargo xtask bench` runs the program in bench/src/bin/compare.
 
-use crate::prefix::{self, layout, Prefix};
+use crate::prefix::{self, Prefix, layout};
 use crate::run::{self, Failure};
 use crate::{env, paths, plugin, toolchain};
 use std::ffi::OsString;

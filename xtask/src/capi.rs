@@ -11,7 +11,7 @@ use crate::desktop::User;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{cases, env, paths, plugin};
 use coverage::Coverage;
 use shoal_test_support::TempDir;
@@ -19,7 +19,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-pub use compile::{one as compile_one, Program};
+pub use compile::{Program, one as compile_one};
 
 /// Which groups to run, and on what.
 #[derive(clap::Args)]

@@ -256,11 +256,7 @@ impl Case {
 
     /// Declares the cores of this case for its job.
     pub fn with_cores<'a>(&self, job: Job<'a>) -> Job<'a> {
-        if self.cores.is_finite() {
-            job.cores(self.cores)
-        } else {
-            job.alone()
-        }
+        if self.cores.is_finite() { job.cores(self.cores) } else { job.alone() }
     }
 }
 

@@ -54,24 +54,16 @@ pub fn documentation(prefix: &Prefix) -> Result<Counts, Failure> {
 
 /// Checks that the oldest supported Rust compiles all that users install, without a warning.
 pub fn oldest_rust(prefix: &Prefix) -> Result<Counts, Failure> {
-    const ZENOH_MANIFEST: &str = include_str!("../../tools/bridges/zenoh/Cargo.toml");
-    let of_zenoh = ZENOH_MANIFEST.lines().find_map(|line| line.strip_prefix("rust-version = "));
-    let of_zenoh = of_zenoh.expect("the Zenoh bridge needs a newer Rust than the rest").trim_matches('"');
-    // xtask is among them, because it builds the Debian package.
-    let packages = ["rmw_shoal", "shoal-cli", "shoal-bridge-dds", "xtask"];
-    let mut counts = check_with(env!("CARGO_PKG_RUST_VERSION"), &packages, prefix)?;
-    counts += check_with(of_zenoh, &["shoal-bridge"], prefix)?;
-    Ok(counts)
-}
-
-fn check_with(rust: &str, packages: &[&str], prefix: &Prefix) -> Result<Counts, Failure> {
+    let rust = env!("CARGO_PKG_RUST_VERSION");
     let name = format!("rust-{rust}");
-    let Some(mut cargo) = toolchain::cargo(&format!("{rust}.0"))? else {
+    let Some(mut cargo) = toolchain::cargo(rust)? else {
         return Ok(Counts::skip(&name, &format!("rustup cannot install Rust {rust}")));
     };
     cargo.envs(run::UNOPTIMIZED).env("RUSTFLAGS", "-D warnings");
     cargo.args(["check", "--locked", "--target-dir"]).arg(paths::target().join("oldest-rust"));
-    cargo.args(packages.iter().map(|name| format!("--package={name}")));
+    // xtask is among them, because it builds the Debian package.
+    let packages = ["rmw_shoal", "shoal-cli", "shoal-bridge", "shoal-bridge-dds", "xtask"];
+    cargo.args(packages.map(|name| format!("--package={name}")));
     plugin::with_prefix(&mut cargo, prefix)?;
     logged(&name, cargo)
 }

@@ -19,7 +19,7 @@
 use crate::built::{Built, Size};
 use crate::cases::{self, Suite};
 use crate::jobs::Job;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -137,8 +137,7 @@ mod tests {
 
     #[test]
     fn roles_count_neither_as_passed_nor_as_skipped() {
-        let output =
-            "running 3 tests\ntest a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
+        let output = "running 3 tests\ntest a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
             test result: ok. 1 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.10s";
         let skipped = vec![("b".into(), "takes an hour".into())];
         assert_eq!(count(output), (Counts { passed: 1, ..Counts::default() }, skipped));

@@ -1,7 +1,7 @@
 //! `cargo xtask coverage`: runs the default stages on an instrumented build, and reports the lines that have run.
 
 use crate::paths::children;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{machine, paths};
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt;
@@ -53,7 +53,13 @@ pub fn run(stages: &[String]) -> Result<(), Failure> {
 
 /// The plugin, and all programs of the tests' build.
 fn programs(output: &Path) -> Vec<PathBuf> {
-    let mut programs = children(&output.join("debug/deps"), |name| !name.contains('.') || name == "librmw_shoal.so");
+    let is_program = |name: &str| name == "librmw_shoal.so" || !name.contains('.') && name != "build_script_build";
+    let mut programs = Vec::new();
+    for package in children(&output.join("debug/build"), |_| true) {
+        for build in children(&package, |_| true) {
+            programs.extend(children(&build.join("out"), is_program));
+        }
+    }
     programs.retain(|path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o100 != 0));
     programs.push(output.join("release/librmw_shoal.so"));
     programs

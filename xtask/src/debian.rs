@@ -3,7 +3,7 @@
 //! apt runs with its own sources and state here. So this needs no root, installs nothing, and gets the same packages on
 //! Debian and on Ubuntu, which has no kernel with 16 KiB pages.
 
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{machine, paths};
 use std::path::{Path, PathBuf};
 use std::process::Command;

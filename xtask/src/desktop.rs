@@ -8,9 +8,9 @@
 
 use crate::counts::{Counts, Skip};
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{env, paths};
-use shoal_test_support::{through, TempDir};
+use shoal_test_support::{TempDir, through};
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::Path;

@@ -1,10 +1,10 @@
-//! `cargo xtask fuzz`: runs the targets of tests/fuzz. With a nightly compiler, libFuzzer guides them, with the address
+//! `cargo xtask fuzz`: runs the targets of tests/fuzz. With g++, libFuzzer guides them, with the address
 //! sanitizer. Without one, they run on random mutations.
 //!
 //! The default tests run each target briefly, also on the inputs that you save in `tests/fuzz/regressions/<target>`.
 
 use crate::paths;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -29,7 +29,7 @@ pub struct Args {
     /// The seed of the mutations. The same seed gives the same mutations (with libFuzzer, only from the same corpus)
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Use random mutations, even if a nightly compiler is installed
+    /// Use random mutations, even if libFuzzer can be built
     #[arg(long)]
     seeded: bool,
 }
@@ -84,7 +84,7 @@ fn engine(seeded: bool) -> Result<Engine, Failure> {
         match build_guided() {
             Ok(program) => return Ok(Engine::Guided(program)),
             Err(why) => {
-                println!("libFuzzer cannot be used ({why}); it needs g++ and `rustup toolchain install nightly`")
+                println!("libFuzzer cannot be used ({why}); it needs g++")
             }
         }
     }
@@ -94,7 +94,7 @@ fn engine(seeded: bool) -> Result<Engine, Failure> {
 }
 
 fn build_guided() -> Result<PathBuf, Failure> {
-    let (mut cargo, host) = run::nightly_cargo(GUIDED_FLAGS)?;
+    let (mut cargo, host) = run::unstable_cargo(GUIDED_FLAGS)?;
     build(&mut cargo, "guided", &["--features", "libfuzzer", "--target", &host])?;
     Ok(home().join(host).join("release").join("guided"))
 }

@@ -20,7 +20,7 @@ use crate::cases::{self, Case, Suite};
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{bench, env, needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

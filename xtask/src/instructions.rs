@@ -3,12 +3,12 @@
 //! time, a count does not depend on the load of the machine.
 
 use crate::built::Built;
-use crate::capi::{compile_one, Domain};
+use crate::capi::{Domain, compile_one};
 use crate::counts::Counts;
 use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::prefix::Prefix;
-use crate::run::{at, Failure};
+use crate::run::{Failure, at};
 use crate::{env, machine, paths};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,7 +16,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The workloads, and the most that one round of each may take on x86-64. A limit for instructions is about 1 to 5 %
-/// above the count with Rust 1.95.
+/// above the count with Rust 1.100.
 const LIMITS: [(&str, Cost); 9] = [
     ("64-bytes", Cost { instructions: 3_360, atomics: 22 }),
     ("700-bytes", Cost { instructions: 4_250, atomics: 26 }),
@@ -26,7 +26,7 @@ const LIMITS: [(&str, Cost); 9] = [
     ("loan", Cost { instructions: 4_250, atomics: 40 }),
     ("idle-items", Cost { instructions: 6_250, atomics: 22 }),
     ("multi-threaded", Cost { instructions: 11_200, atomics: 39 }),
-    ("callbacks", Cost { instructions: 13_700, atomics: 57 }),
+    ("callbacks", Cost { instructions: 12_100, atomics: 57 }),
 ];
 
 const COUNTED_FUNCTIONS: [&str; 11] = [

@@ -56,7 +56,7 @@ fn count_work(change: isize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use nix::sys::signal::{raise, Signal};
+    use nix::sys::signal::{Signal, raise};
     use shoal_test_support::{parameter, role};
     use std::time::{Duration, Instant};
 

@@ -244,8 +244,8 @@ fn times(done: &[Done], zero: Instant) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::atomic::{AtomicUsize, Ordering};
     use std::sync::Barrier;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     #[test]
     fn jobs_run_at_the_same_time_and_an_error_counts_as_a_failure() {

@@ -2,9 +2,9 @@
 
 use crate::counts::Counts;
 use crate::interrupt;
-use crate::run::{self, at, Failure};
-use nix::sys::signal::{killpg, Signal};
-use nix::sys::wait::{waitid, Id, WaitPidFlag, WaitStatus};
+use crate::run::{self, Failure, at};
+use nix::sys::signal::{Signal, killpg};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use shoal_test_support::slowed;
 use std::os::unix::process::CommandExt;

@@ -2,7 +2,7 @@
 //!
 //! [`dispatch`] leads from each command to its module. For the tests, start reading at [`stages`]: each stage returns
 //! [`jobs`], and gets its programs from [`built`].
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod allowed_skips;
 mod arm64;
@@ -92,7 +92,7 @@ enum Task {
     Capi(capi::Args),
     /// Run the C and C++ programs under valgrind to find memory errors
     Sanitize(capi::Args),
-    /// Run the zero-copy tests with the address sanitizer in the plugin (needs a nightly compiler)
+    /// Run the zero-copy tests with the address sanitizer in the plugin
     Asan,
     /// Measure what hundreds of nodes cost, also on other RMWs. `-- --help` lists the options
     #[command(disable_help_flag = true)]

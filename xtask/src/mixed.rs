@@ -55,9 +55,9 @@ use crate::counts::Counts;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{cases, env, paths};
-use release::{home, Release};
+use release::{Release, home};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

@@ -115,7 +115,7 @@ fn install(packages: &[&str]) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stages::{Set, STAGES};
+    use crate::stages::{STAGES, Set};
 
     #[test]
     fn the_default_stages_install_nothing_beyond_the_build() {

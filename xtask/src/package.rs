@@ -12,7 +12,7 @@ use crate::counts::Counts;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
-use crate::run::{at, Failure};
+use crate::run::{Failure, at};
 use crate::test_build::Packages;
 use crate::{env, machine, paths, requirements};
 use deb::Architecture;

@@ -1,7 +1,7 @@
 //! Builds librmw_shoal.so, `shoal` and `shoal-bridge`.
 
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{paths, progress, toolchain};
 use std::path::{Path, PathBuf};
 use std::process::Command;

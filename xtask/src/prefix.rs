@@ -4,7 +4,7 @@
 pub mod layout;
 
 use crate::paths::{self, children, file_name};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{machine, python, requirements};
 use std::env::consts::ARCH;
 use std::ffi::OsString;
@@ -63,11 +63,7 @@ pub struct Prefix {
 impl Prefix {
     /// The Python that can import rclpy.
     pub fn python(&self) -> PathBuf {
-        if self.wheels {
-            self.root.join("bin/python")
-        } else {
-            "python3".into()
-        }
+        if self.wheels { self.root.join("bin/python") } else { "python3".into() }
     }
 
     /// The prefixes with packages that the build or the tests use, overlays first. A ROS 2 that was built from source

@@ -2,7 +2,7 @@
 
 use crate::progress::Step;
 use crate::requirements;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

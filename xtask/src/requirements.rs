@@ -111,20 +111,12 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_has_the_rust_versions_of_the_manifests() {
-        let oldest = |manifest: &'static str| manifest.split("rust-version = \"").nth(1)?.split('"').next();
-        let plugin = oldest(include_str!("../../Cargo.toml")).expect("a version");
-        let bridge = oldest(include_str!("../../tools/bridges/zenoh/Cargo.toml")).expect("a version");
-        let stated = format!("Rust {plugin} or newer ({bridge} for");
-        assert!(
-            include_str!("../../docs/start/installing.md").contains(&stated),
-            "installing.md does not have '{stated}'"
-        );
-    }
-
-    #[test]
-    fn the_default_cargo_of_ubuntu_can_read_the_lock_file() {
-        assert!(include_str!("../../Cargo.lock").contains("\nversion = 3\n"), "xtask/launch needs version 3");
+    fn the_manual_and_the_dockerfile_have_the_rust_version_of_the_manifest() {
+        let oldest = env!("CARGO_PKG_RUST_VERSION");
+        for page in [include_str!("../../README.md"), include_str!("../../docs/start/installing.md")] {
+            assert!(page.contains(&format!("Rust {oldest} or newer")));
+        }
+        assert!(include_str!("../../docker/Dockerfile").contains(&format!("rust:{oldest}-slim")));
     }
 
     #[test]

@@ -102,17 +102,13 @@ pub fn cargo_at(program: impl AsRef<std::ffi::OsStr>) -> Command {
     c
 }
 
-/// The cargo of the nightly compiler with these flags, and the target of this machine. With `--target`, cargo keeps the
-/// flags away from build scripts.
-pub fn nightly_cargo(flags: &str) -> Result<(Command, String), Failure> {
-    let version = output(Command::new("rustup").args(["run", "nightly", "rustc", "-vV"]));
-    let host = version.as_deref().and_then(|text| text.lines().find_map(|line| line.strip_prefix("host: ")));
-    let host = host.ok_or_else(|| Failure::Advice("rustup has no nightly compiler".into()))?;
-    let mut cargo = Command::new("rustup");
-    cargo.args(["run", "nightly", "cargo"]).current_dir(crate::paths::workspace()).env_remove("LD_PRELOAD");
-    // Remove the variables of the calling cargo, which would select the calling toolchain instead of nightly.
-    cargo.env_remove("RUSTUP_TOOLCHAIN").env_remove("CARGO").env("RUSTFLAGS", flags);
-    Ok((cargo, host.to_owned()))
+/// Like [`cargo`], with these flags for the compiler, and the target of this machine. The flags may be unstable ones,
+/// such as those of the sanitizers. With `--target`, cargo keeps the flags away from build scripts.
+pub fn unstable_cargo(flags: &str) -> Result<(Command, String), Failure> {
+    let host = captured(Command::new("rustc").arg("--print=host-tuple"))?;
+    let mut cargo = cargo();
+    cargo.env("RUSTC_BOOTSTRAP", "1").env("RUSTFLAGS", flags).env_remove("CARGO_BUILD_TARGET");
+    Ok((cargo, host))
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use crate::counts::{Counts, Skip};
 use crate::desktop::User;
-use crate::jobs::{cores, Capacity, Job};
+use crate::jobs::{Capacity, Job, cores};
 use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::Failure;
-use crate::test_build::{with_ros, Packages, EXTRAS};
+use crate::test_build::{EXTRAS, Packages, with_ros};
 use crate::{counting, paths, progress};
 use serde_json::Value;
 use std::path::{Path, PathBuf};

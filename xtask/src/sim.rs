@@ -4,7 +4,7 @@ use crate::built::{Built, Size};
 use crate::cases::Suite;
 use crate::jobs::{self, Job};
 use crate::prefix::{self, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{needs, paths, plugin, python, test_build};
 use std::path::{Path, PathBuf};
 use std::process::Command;

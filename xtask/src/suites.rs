@@ -8,7 +8,7 @@ use crate::capi::compile_one;
 use crate::cases::Suite;
 use crate::jobs::{self, Job};
 use crate::prefix::{self, Distro, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{needs, paths, plugin, progress};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

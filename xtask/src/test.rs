@@ -11,7 +11,7 @@ use crate::built::{Built, Plan, Size};
 use crate::counts::Counts;
 use crate::jobs::{self, Capacity, Done, Job};
 use crate::run::Failure;
-use crate::stages::{Set, Stage, Work, STAGES};
+use crate::stages::{STAGES, Set, Stage, Work};
 use crate::test_build::Packages;
 use crate::{allowed_skips, interrupt, needs, progress};
 use clap::builder::PossibleValuesParser;
@@ -88,9 +88,19 @@ impl Args {
         }
     }
 
-    /// Whether the Rust tests run their loops and floods at full size.
-    fn has_full_loops(&self) -> bool {
-        self.gate || self.all || self.others || self.long
+    /// The environment variables that every test inherits.
+    fn variables(&self, seed: Option<u64>) -> Vec<(&'static str, u64)> {
+        let mut variables = Vec::new();
+        if self.gate || self.all || self.others || self.long {
+            variables.push((shoal_test_support::FULL_SIZE, 1));
+        }
+        if self.long {
+            variables.push(("SHOAL_TEST_LONG", 1));
+        }
+        if let Some(seed) = seed {
+            variables.extend([("SHOAL_TEST_SEED", seed), ("PROPTEST_RNG_SEED", seed)]);
+        }
+        variables
     }
 }
 
@@ -104,18 +114,13 @@ pub fn run(args: &Args) -> Result<(), Failure> {
     if !args.verbose && !args.long && stages.iter().all(|stage| stage.set == Set::Default) {
         progress::set_brief();
     }
-    if args.has_full_loops() {
-        // Every Rust test inherits it. No other thread runs yet.
-        std::env::set_var(shoal_test_support::FULL_SIZE, "1");
-    }
-    if args.long {
-        std::env::set_var("SHOAL_TEST_LONG", "1");
-    }
     let built = Built::set_up(args.plan())?;
-    if let Some(seed) = built.seed() {
-        // Every test inherits them. No other thread runs yet.
-        std::env::set_var("SHOAL_TEST_SEED", seed.to_string());
-        std::env::set_var("PROPTEST_RNG_SEED", seed.to_string());
+    for (name, value) in args.variables(built.seed()) {
+        // SAFETY: no other thread of xtask runs C code. Rust code uses `std::env`, which locks.
+        #[expect(unsafe_code)]
+        unsafe {
+            std::env::set_var(name, value.to_string())
+        };
     }
     let mut counts = jobs::sum_up(build_and_test(&stages, &built, capacity)?, start);
     if args.strict {

@@ -3,15 +3,17 @@
 
 use crate::paths::{self, children};
 use crate::prefix::listed;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{machine, python, requirements};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The command for the cargo of this version, with clippy and rustfmt. `None` if the machine cannot install it.
+/// The command for the cargo of this version, with clippy and rustfmt. `None` if the machine cannot install it. A
+/// version such as `1.100` stands for any of its patch releases.
 pub fn cargo(version: &str) -> Result<Option<Command>, Failure> {
     let has_version = |mut cargo: Command| {
-        run::output(cargo.arg("--version")).is_some_and(|text| text.split(' ').nth(1) == Some(version))
+        let starts = [format!("cargo {version} "), format!("cargo {version}.")];
+        run::output(cargo.arg("--version")).is_some_and(|text| starts.iter().any(|start| text.starts_with(start)))
     };
     if has_version(run::cargo()) {
         return Ok(Some(run::cargo()));

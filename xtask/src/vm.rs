@@ -14,7 +14,7 @@ use crate::env::{self, quoted};
 use crate::jobs::Job;
 use crate::logged::{self, Ended};
 use crate::paths;
-use crate::run::{at, Failure};
+use crate::run::{Failure, at};
 use std::process::Command;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Percentiles for loops that measure millions of times, or must not allocate: a histogram has a fixed size.
 
 use hdrhistogram::Histogram;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// A histogram of times of up to ten seconds, with three significant digits.
 pub struct Times(Histogram<u64>);

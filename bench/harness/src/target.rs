@@ -1,6 +1,6 @@
 //! Targets: limits that the results have to meet. Most targets compare two results of the same run.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// One target: a result must be at most, or at least, a limit.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,11 +28,7 @@ impl Target {
 
     /// The comparison operator for the report: ≤ or ≥.
     pub fn sign(&self) -> &'static str {
-        if self.at_least {
-            "≥"
-        } else {
-            "≤"
-        }
+        if self.at_least { "≥" } else { "≤" }
     }
 
     /// Whether this machine cannot meet the target, because even the baseline misses it.

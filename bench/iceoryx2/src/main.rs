@@ -21,7 +21,7 @@ use iceoryx2::port::{listener::Listener, notifier::Notifier, publisher::Publishe
 use iceoryx2::prelude::*;
 use iceoryx2::service::port_factory::{event, publish_subscribe};
 
-use harness::{read_stamp, write_stamp, Receiver, Result, Sender, Task, Traffic, Transport, DEPTH};
+use harness::{DEPTH, Receiver, Result, Sender, Task, Traffic, Transport, read_stamp, write_stamp};
 
 /// The variant for one thread, which takes no locks.
 type Ipc = ipc::Service;

@@ -1,6 +1,6 @@
 //! Runs the programs of this crate at small sizes. They have their own time limits.
 
-use shoal_test_support::{run, TempDir};
+use shoal_test_support::{TempDir, run};
 use std::process::Command;
 
 fn succeeds(program: &str, arguments: &[&str]) {

@@ -1,7 +1,7 @@
 //! The loop of a running node: it waits, takes messages, answers requests, publishes at its rate and follows commands.
 
 use super::entities::Entities;
-use super::report::{reply, stamped, Counts, Events, Latencies};
+use super::report::{Counts, Events, Latencies, reply, stamped};
 use super::workload::Options;
 use crate::rmw_api::{Client, Error, Message, Ready, Result, Session};
 use std::sync::mpsc::{Receiver, TryRecvError};

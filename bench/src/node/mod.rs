@@ -17,15 +17,15 @@ mod live;
 mod report;
 mod workload;
 
-pub use entities::{service_name, StandardEntities};
+pub use entities::{StandardEntities, service_name};
 pub use workload::{Options, Topic, Workload};
 
-use crate::rmw_api::{load_all, Result, Rmw, Session};
+use crate::rmw_api::{Result, Rmw, Session, load_all};
 use entities::Entities;
 use live::Node;
 use report::reply;
 use std::io::BufRead;
-use std::sync::mpsc::{channel, Receiver, Sender};
+use std::sync::mpsc::{Receiver, Sender, channel};
 
 /// The types whose libraries a real node loads.
 const TYPES: [(&str, &str); 4] = [

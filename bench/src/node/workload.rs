@@ -63,11 +63,7 @@ impl Workload {
 
     /// How many of `n` nodes run all the time. These are the first ones.
     pub fn permanent_nodes(self, n: usize) -> usize {
-        if self == Workload::Churn {
-            n - n / 4
-        } else {
-            n
-        }
+        if self == Workload::Churn { n - n / 4 } else { n }
     }
 
     /// Whether each node loads everything, then waits until all others have done so.
@@ -87,20 +83,12 @@ impl Workload {
 
     /// The size of the text that node `i` publishes, in bytes.
     pub fn size(self, i: usize) -> usize {
-        if self == Workload::Mixed {
-            SIZES[i % SIZES.len()]
-        } else {
-            256
-        }
+        if self == Workload::Mixed { SIZES[i % SIZES.len()] } else { 256 }
     }
 
     /// How many messages all nodes together receive when one node publishes one message.
     pub fn readers(self, n: usize) -> usize {
-        if self == Workload::Latched {
-            n
-        } else {
-            1
-        }
+        if self == Workload::Latched { n } else { 1 }
     }
 }
 

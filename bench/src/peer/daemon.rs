@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use shoal_bench_harness::child::ChildProcess;
 
 use super::evidence::{has_udp_port, tcp_sockets};

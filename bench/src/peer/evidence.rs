@@ -1,6 +1,6 @@
 //! Checks that a configuration has taken effect. A middleware may ignore a setting, or fall back to its defaults.
 
-use anyhow::{bail, Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use procfs::net::{TcpNetEntry, TcpState};
 use procfs::process::{MMapPath, MemoryMaps, Process};
 

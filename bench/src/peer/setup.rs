@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 use shoal_bench_harness::child::ChildProcess;
 
-use super::daemon::{Daemon, DISCOVERY_SERVER};
+use super::daemon::{DISCOVERY_SERVER, Daemon};
 use super::evidence::Evidence;
 use super::namespace;
 

@@ -1,6 +1,6 @@
 //! Publishers, subscriptions, services.
 
-use super::error::{check, failure, Error, Result};
+use super::error::{Error, Result, check, failure};
 use super::{Message, MessageType, ServiceType, Session};
 use rmw_shoal::sys;
 use std::ffi::CString;

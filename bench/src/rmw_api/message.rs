@@ -4,8 +4,8 @@ use super::library::Extensions;
 use super::types::Members;
 use super::{MessageType, Result, ServiceType};
 use rmw_shoal::sys;
-use std::alloc::{alloc_zeroed, dealloc, handle_alloc_error, Layout};
-use std::ffi::{c_void, CStr};
+use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
+use std::ffi::{CStr, c_void};
 
 /// `builtin_interfaces/msg/Time`, as its C header has it.
 #[repr(C)]
@@ -54,10 +54,10 @@ impl Message {
         // SAFETY: a layout of at least a byte; the initialiser gets memory of the size that its type has.
         let at = unsafe {
             let at = alloc_zeroed(layout).cast::<c_void>();
-            if let Some(init) = members.init_function {
-                if !at.is_null() {
-                    init(at, sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL);
-                }
+            if let Some(init) = members.init_function
+                && !at.is_null()
+            {
+                init(at, sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL);
             }
             at
         };
@@ -137,13 +137,7 @@ impl Message {
         let Some(bytes) = self.sequence() else { return &[] };
         // SAFETY: an initialised sequence has `size` bytes at `data`. Zero-copy bytes do not change before the message
         // is released, which needs a mutable borrow of the message.
-        unsafe {
-            if (*bytes).data.is_null() {
-                &[]
-            } else {
-                std::slice::from_raw_parts((*bytes).data, (*bytes).size)
-            }
-        }
+        unsafe { if (*bytes).data.is_null() { &[] } else { std::slice::from_raw_parts((*bytes).data, (*bytes).size) } }
     }
 
     /// Sets the field `stamp`, where the message has one, to a time in ns.

@@ -19,6 +19,6 @@ pub use error::{Error, Result};
 pub use library::Rmw;
 pub use message::Message;
 pub use session::{Context, Guard, Session};
-pub use types::{load_all, MessageType, ServiceType};
+pub use types::{MessageType, ServiceType, load_all};
 pub use wait_set::WaitSet;
 pub use waiting::Ready;

@@ -3,9 +3,9 @@
 
 use super::error::{Error, Result};
 use super::library::open;
-use super::types::{MessageType, INTROSPECTION};
+use super::types::{INTROSPECTION, MessageType};
 use rmw_shoal::sys;
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{CStr, c_char, c_void};
 use std::path::Path;
 use std::ptr::{from_ref, null};
 use std::sync::OnceLock;

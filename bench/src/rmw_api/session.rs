@@ -1,6 +1,6 @@
 //! A context with one node.
 
-use super::error::{check, failure, Error, Result};
+use super::error::{Error, Result, check, failure};
 use super::library::{Extensions, Functions, Rmw};
 use rmw_shoal::sys;
 use std::ffi::{CStr, CString};

@@ -3,7 +3,7 @@
 use super::error::{Error, Result};
 use super::library::open;
 use rmw_shoal::sys;
-use std::ffi::{c_char, CStr, CString};
+use std::ffi::{CStr, CString, c_char};
 use std::mem::zeroed;
 use std::path::Path;
 
@@ -119,11 +119,7 @@ unsafe extern "C" fn find_itself(
 ) -> *const sys::rosidl_message_type_support_t {
     // SAFETY: `support` is the handle that `fixed` created, and both identifiers end with NUL.
     let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
-    if same {
-        support
-    } else {
-        std::ptr::null()
-    }
+    if same { support } else { std::ptr::null() }
 }
 
 /// Loads all libraries that programs load when they use types of these packages.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rmw_shoal::sys;
 
 use super::entities::{Publisher, Service, Subscription};
-use super::error::{check, Result};
+use super::error::{Result, check};
 use super::session::Session;
 
 /// One array of `rmw_wait`. Each wait gets a copy of the entries, because it clears those that are not ready.

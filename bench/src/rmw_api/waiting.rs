@@ -1,7 +1,7 @@
 //! Waits for the entities of a session.
 
 use super::entities::{Client, Service, Subscription};
-use super::error::{check, Result};
+use super::error::{Result, check};
 use super::session::Session;
 use rmw_shoal::sys;
 use smallvec::SmallVec;
@@ -20,7 +20,7 @@ pub struct Ready {
 }
 
 /// A vector that stays on the stack for the few entities of a measured loop, so that a wait does not allocate.
-type Few<T> = SmallVec<[T; 8]>;
+type Few<T> = SmallVec<T, 8>;
 
 impl Subscription<'_> {
     /// Waits for this subscription alone, without a time-out, and with the least work outside the RMW.

@@ -3,7 +3,7 @@
 use super::options::{Client, Trial};
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
-use shoal_bench_harness::child::{self, lines, ChildProcess};
+use shoal_bench_harness::child::{self, ChildProcess, lines};
 use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::process::Command;

@@ -232,7 +232,7 @@ impl Trial<'_> {
             let path = self.latencies(index);
             let Ok(bytes) = std::fs::read(&path) else { continue };
             if index < nodes {
-                all.extend(bytes.chunks_exact(8).map(|b| u64::from_le_bytes(b.try_into().unwrap_or_default())));
+                all.extend(bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes));
             }
             std::fs::remove_file(&path).context(path.display().to_string())?;
         }

@@ -10,12 +10,12 @@ mod targets;
 
 pub use options::{Client, Options};
 
-use crate::peer::{namespace, Goal};
-use anyhow::{bail, Context as _, Result};
+use crate::peer::{Goal, namespace};
+use anyhow::{Context as _, Result, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use measure::SetupFailed;
-use nix::sys::resource::{getrlimit, setrlimit, Resource};
-use options::{Trial, BASELINE};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use options::{BASELINE, Trial};
 use outcome::Outcome;
 use shoal_bench_harness::target::Target;
 

@@ -1,8 +1,8 @@
 //! The results of a run.
 
-use super::options::{Client, Options, BASELINE};
+use super::options::{BASELINE, Client, Options};
 use anyhow::{Context as _, Result};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_bench_harness::percentile::nearest_quantile;
 use shoal_bench_harness::target::Target;
 use shoal_bench_harness::usage::MemoryUsage;

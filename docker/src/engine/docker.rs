@@ -1,7 +1,7 @@
 //! Controls containers that Compose has created.
 
 use super::{Engine, Verb};
-use crate::problem::{at, Problem, Result};
+use crate::problem::{Problem, Result, at};
 use shoal_test_support::patience;
 use std::collections::HashMap;
 use std::process::Command;

@@ -4,7 +4,7 @@ mod docker;
 mod namespaces;
 
 pub use docker::Docker;
-pub use namespaces::{apart, own_network, Namespaces};
+pub use namespaces::{Namespaces, apart, own_network};
 
 use crate::problem::Result;
 

@@ -4,11 +4,11 @@
 
 use super::{Engine, Verb};
 use crate::containers::{self, Role, Side, User};
-use crate::problem::{at, Problem, Result};
-use nix::sched::{unshare, CloneFlags};
-use nix::sys::signal::{kill, killpg, Signal};
-use nix::sys::wait::{waitpid, WaitStatus};
-use nix::unistd::{getegid, geteuid, Pid};
+use crate::problem::{Problem, Result, at};
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::wait::{WaitStatus, waitpid};
+use nix::unistd::{Pid, getegid, geteuid};
 use shoal_tests::process::{die_with_parent, fork_into, own_proc, own_tmpfs};
 use std::collections::HashMap;
 use std::fs::File;

@@ -7,7 +7,7 @@
 //! A bridge that falls behind by more ended processes than their budget allows loses their last samples, and logs that.
 //! The reader then has to count those samples too, but none that it has received.
 
-use super::droppable::{Droppable, Flow, BEYOND_BUDGET};
+use super::droppable::{BEYOND_BUDGET, Droppable, Flow};
 use crate::note::{Event, Record};
 use std::collections::{BTreeMap, BTreeSet};
 

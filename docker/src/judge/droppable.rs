@@ -1,6 +1,6 @@
 //! Finds the samples that a publisher may have dropped: those of the one phase in which the test fills the memory.
 
-use crate::note::{without_cut_record, Event, Record, Span};
+use crate::note::{Event, Record, Span, without_cut_record};
 use std::collections::{HashMap, HashSet};
 
 /// What a reader logs when ended writers were dropped before it had read them.
@@ -18,10 +18,11 @@ impl Droppable {
     pub fn sent_during<'a>(phase: Span, lines: impl Iterator<Item = &'a str>) -> Droppable {
         let mut droppable = Droppable::default();
         for line in lines.map(without_cut_record) {
-            if let Ok(Record { life, what: Event::Sent { topic, number, during } }) = serde_json::from_str(line) {
-                if phase.begin <= during.end && during.begin < phase.end {
-                    droppable.0.entry((topic, life)).or_default().insert(number);
-                }
+            if let Ok(Record { life, what: Event::Sent { topic, number, during } }) = serde_json::from_str(line)
+                && phase.begin <= during.end
+                && during.begin < phase.end
+            {
+                droppable.0.entry((topic, life)).or_default().insert(number);
             }
         }
         droppable

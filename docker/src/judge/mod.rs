@@ -18,9 +18,9 @@ mod pair;
 mod tests;
 
 use crate::containers::{Container, DOMAIN};
-use crate::note::{without_cut_record, Event, Record, Span};
+use crate::note::{Event, Record, Span, without_cut_record};
 use crossing::LastSamples;
-use droppable::{Droppable, BEYOND_BUDGET};
+use droppable::{BEYOND_BUDGET, Droppable};
 use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

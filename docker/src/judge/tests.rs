@@ -4,7 +4,7 @@ use super::crossing::{Crossing, LastSamples};
 use super::droppable::Droppable;
 use super::pair::{ReceiverLog, SenderLog};
 use crate::containers::CONTAINERS;
-use crate::note::{without_cut_record, Event, Record, Span};
+use crate::note::{Event, Record, Span, without_cut_record};
 
 /// A writer that sends a sample at 100, 200, …, each in 10 ns.
 fn writer(samples: u64) -> SenderLog {

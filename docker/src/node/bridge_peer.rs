@@ -2,8 +2,8 @@
 
 use super::channel::{TextReceiver, TextSender};
 use super::input::Input;
-use crate::containers::{self, Side, DOMAIN};
-use crate::note::{now, Event, RecordWriter, Span};
+use crate::containers::{self, DOMAIN, Side};
+use crate::note::{Event, RecordWriter, Span, now};
 use crate::problem::Result;
 use shoal_bench::rmw_api::{Message, MessageType, Profile, Publisher, Session, Subscription};
 use std::time::Duration;

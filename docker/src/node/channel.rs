@@ -1,6 +1,6 @@
 //! Sends and reads numbered texts, and records all of them.
 
-use crate::note::{now, Event, RecordWriter, Span};
+use crate::note::{Event, RecordWriter, Span, now};
 use crate::problem::Result;
 use crate::text::{mark, text};
 use shoal_bench::rmw_api::{self, Message, Subscription};

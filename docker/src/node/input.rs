@@ -1,8 +1,8 @@
 //! The standard input of a node's process. Its end tells the node to leave.
 
 use shoal_bench::rmw_api::Guard;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Watches the standard input. When it ends, the node has to leave.
 pub struct Input {

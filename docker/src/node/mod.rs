@@ -9,7 +9,7 @@ mod talker;
 mod witness;
 
 use crate::containers::{self, Container, Role};
-use crate::note::{now, Event, RecordWriter};
+use crate::note::{Event, RecordWriter, now};
 use crate::problem::Result;
 use input::Input;
 use shoal_bench::rmw_api::{Rmw, Session};

@@ -1,12 +1,12 @@
 //! A node with the entities of an rclcpp node. It publishes, subscribes, calls a service and answers calls.
 
-use super::channel::{got, TextReceiver, TextSender};
+use super::channel::{TextReceiver, TextSender, got};
 use super::counters::lost_requests_and_responses;
 use super::input::Input;
 use super::witness::is_memory_short;
-use crate::note::{now, Event, RecordWriter, Span};
+use crate::note::{Event, RecordWriter, Span, now};
 use crate::problem::{Problem, Result};
-use shoal_bench::node::{service_name, StandardEntities};
+use shoal_bench::node::{StandardEntities, service_name};
 use shoal_bench::rmw_api::{Client, Message, MessageType, Profile, Publisher, Session, Subscription};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -217,7 +217,7 @@ impl<'a> Talker<'a> {
         if self.rounds == 1 || self.rounds == UPDATE {
             kept.send(SIZES[1], notes, |text| latched.publish(text));
         }
-        if self.rounds % ASK == 0 {
+        if self.rounds.is_multiple_of(ASK) {
             self.questions.send(SIZES[1], notes, |question| self.client[0].send(question));
         }
     }

@@ -1,8 +1,8 @@
 //! Records which nodes are in the graph, as a ROS client sees it, and when the memory is free again.
 
 use super::input::Input;
-use crate::note::{now, Event, RecordWriter};
-use crate::problem::{at, Result};
+use crate::note::{Event, RecordWriter, now};
+use crate::problem::{Result, at};
 use nix::sys::statvfs::statvfs;
 use shoal_bench::rmw_api::Session;
 use std::time::Duration;

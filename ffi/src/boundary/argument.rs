@@ -1,6 +1,6 @@
 //! C arguments as safe Rust values. Each access to a pointer checks for NULL first, and the error names the argument.
 
-use std::ffi::{c_char, CStr, OsStr};
+use std::ffi::{CStr, OsStr, c_char};
 use std::marker::PhantomData;
 use std::os::unix::ffi::OsStrExt;
 use std::ptr::NonNull;

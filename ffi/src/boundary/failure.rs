@@ -74,10 +74,11 @@ impl Failure {
     /// Turns `RMW_RET_INVALID_ARGUMENT` into `RMW_RET_ERROR` on Humble and Jazzy. For two functions, the conformance
     /// tests of those distributions expect the latter code, although the C header requires the former.
     pub fn with_conformance_code(mut self) -> Failure {
-        if let Some(details) = &mut self.0 {
-            if IS_BEFORE_KILTED && details.code == sys::RMW_RET_INVALID_ARGUMENT {
-                details.code = sys::RMW_RET_ERROR;
-            }
+        if let Some(details) = &mut self.0
+            && IS_BEFORE_KILTED
+            && details.code == sys::RMW_RET_INVALID_ARGUMENT
+        {
+            details.code = sys::RMW_RET_ERROR;
         }
         self
     }

@@ -30,11 +30,7 @@ pub enum Answer {
 
 impl Answer {
     pub(super) fn pointer(is_null: bool) -> Answer {
-        if is_null {
-            Answer::Null
-        } else {
-            Answer::Pointer
-        }
+        if is_null { Answer::Null } else { Answer::Pointer }
     }
 }
 

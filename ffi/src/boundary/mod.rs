@@ -10,7 +10,7 @@ pub mod hooks;
 mod returned;
 
 use std::any::Any;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use shoal_rmw::SelfDeadlock;
 
@@ -59,10 +59,11 @@ pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R
 #[cold]
 #[inline(never)]
 fn fail<R: Returned>(name: &str, failure: Failure) -> R {
-    if failure.is_after_shutdown() && !FAIL_AFTER_SHUTDOWN.contains(&name) {
-        if let Some(success) = R::after_shutdown() {
-            return success;
-        }
+    if failure.is_after_shutdown()
+        && !FAIL_AFTER_SHUTDOWN.contains(&name)
+        && let Some(success) = R::after_shutdown()
+    {
+        return success;
     }
     failure.record(name);
     R::failure(failure.code())
@@ -92,7 +93,7 @@ macro_rules! exports {
             ///
             /// # Safety
             /// Every pointer argument is NULL, or as the function's C header requires.
-            #[no_mangle]
+            #[unsafe(no_mangle)]
             pub unsafe extern "C" fn $name($($arg: $ty),*) -> $ret {
                 const _: unsafe extern "C" fn($($ty),*) -> $ret = $crate::sys::$name;
                 $crate::boundary::run(stringify!($name), |_call| {

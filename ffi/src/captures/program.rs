@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
-use shoal_rmw::{is_interrupted, Outcome};
+use shoal_rmw::{Outcome, is_interrupted};
 
 /// How often a wait checks the interruption flag, and how often `TailReader` polls a file that does not grow.
 const POLL_PERIOD: Duration = Duration::from_millis(10);

@@ -4,9 +4,9 @@
 use std::ffi::{CStr, OsStr};
 use std::time::Instant;
 
-use shoal_rmw::{is_interrupted, Outcome};
+use shoal_rmw::{Outcome, is_interrupted};
 
-use super::program::{until_next_poll, Frame, Program, Result};
+use super::program::{Frame, Program, Result, until_next_poll};
 
 pub struct Message<'a> {
     pub topic: &'a CStr,

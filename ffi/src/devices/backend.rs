@@ -4,19 +4,19 @@
 //! *descriptor* of a buffer: a small message from which the same back end in another process can *import* (map) the
 //! buffer. The import is then *installed*: moved into its field of the received message.
 
-use std::ffi::{c_char, c_void, CStr, CString};
+use std::ffi::{CStr, CString, c_char, c_void};
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::sync::{Arc, OnceLock};
 
-use shoal_message::cdr::{Plan, MAX_REASON_BYTES};
+use shoal_message::cdr::{MAX_REASON_BYTES, Plan};
 use shoal_message::devices::{Backends, Descriptor};
-use shoal_rmw::{Gid, Incoming, CDR_LITTLE_ENDIAN};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Gid, Incoming};
 
 use crate::distribution::{buffer_backends, stored_gid};
 use crate::message::Typed;
 use crate::text::from_pointer;
-use crate::typesupport::{test_device, MessageType, Scratch};
+use crate::typesupport::{MessageType, Scratch, test_device};
 use crate::{log, sys};
 
 /// `rosidl::kMaxBufferDescriptorSize`.

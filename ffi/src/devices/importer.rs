@@ -17,7 +17,7 @@ use std::thread::Builder;
 use std::time::Duration;
 
 use shoal_message::devices::{Descriptor, Process};
-use shoal_rmw::{background, procfs, Gid};
+use shoal_rmw::{Gid, background, procfs};
 
 use super::backend::{Backend, Endpoint, Imported};
 
@@ -53,10 +53,10 @@ impl Importer {
     pub fn import_own(&mut self, publisher: Endpoint, process: Process, descriptors: Vec<Descriptor>) -> Response {
         // Check that two file descriptors are free. A back end that connects to its own process blocks forever if no
         // descriptor is left for the accepting end.
-        if UnixDatagram::pair().is_ok() {
-            if let Ok(_alone) = IMPORTING.try_write() {
-                return import_all(&self.backends, &publisher, &descriptors);
-            }
+        if UnixDatagram::pair().is_ok()
+            && let Ok(_alone) = IMPORTING.try_write()
+        {
+            return import_all(&self.backends, &publisher, &descriptors);
         }
         self.recover();
         self.import(publisher, process, descriptors)

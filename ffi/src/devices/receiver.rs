@@ -14,11 +14,11 @@
 use std::sync::{Arc, Weak};
 
 use shoal_message::cdr::DecodeError;
-use shoal_message::devices::{encode, Manifest, SubscriptionNote};
+use shoal_message::devices::{Manifest, SubscriptionNote, encode};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Attachment, Context, Gid, Holder, MessageInfo, Mutex, Subscription};
 
-use super::backend::{incoming, Backend, Endpoint, Imported};
+use super::backend::{Backend, Endpoint, Imported, incoming};
 use super::importer::Importer;
 use crate::log;
 use crate::message::Target;

@@ -18,11 +18,11 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 
-use shoal_message::devices::{decode, encode, Descriptor, Manifest, Process, PublisherNote, SubscriptionNote};
-use shoal_rmw::{read_endpoint_note, Audience, AudienceMember, Context, Gid, Mutex, Outgoing, Publisher};
+use shoal_message::devices::{Descriptor, Manifest, Process, PublisherNote, SubscriptionNote, decode, encode};
+use shoal_rmw::{Audience, AudienceMember, Context, Gid, Mutex, Outgoing, Publisher, read_endpoint_note};
 
 use super::backend::{Backend, DeviceField, Endpoint, Imported};
-use super::importer::{this_process, Importer};
+use super::importer::{Importer, this_process};
 use super::kept::{self, Kept, Store};
 use crate::message::Typed;
 use crate::typesupport::MessageType;

@@ -1,12 +1,12 @@
 //! The distribution that the plugin was built for, the one that it runs on, and the check that they are the same.
 
-use std::ffi::{c_void, CStr, OsStr};
+use std::ffi::{CStr, OsStr, c_void};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
 use shoal_rmw::Label;
 
-use super::release::{is_supported, Release};
+use super::release::{Release, is_supported};
 use crate::sys;
 
 /// The distribution that the plugin was built for, as in `ROS_DISTRO`.

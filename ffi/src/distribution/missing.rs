@@ -34,7 +34,7 @@ pub type rosidl_dynamic_typesupport_dynamic_data_t = c_void;
 pub type rosidl_dynamic_typesupport_serialization_support_t = c_void;
 
 // `exports!` compares the signature of each exported function with a declaration.
-extern "C" {
+unsafe extern "C" {
     pub fn rmw_count_clients(node: *const rmw_node_t, name: *const c_char, count: *mut usize) -> rmw_ret_t;
     pub fn rmw_count_services(node: *const rmw_node_t, name: *const c_char, count: *mut usize) -> rmw_ret_t;
     pub fn rmw_event_type_is_supported(event_type: rmw_event_type_t) -> bool;

@@ -1,7 +1,7 @@
 //! Type hashes, discovery options and tracepoints, as all distributions after Humble have them. `humble.rs` has the
 //! same functions.
 
-use std::ffi::{c_void, CStr};
+use std::ffi::{CStr, c_void};
 
 use shoal_message::TypeHash;
 use shoal_rmw::Discovery;

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use shoal_rmw::Callback;
 
-use crate::boundary::{exports, In, InOut};
+use crate::boundary::{In, InOut, exports};
 use crate::programs::signal_handler::check_may_destroy;
 use crate::sys;
 

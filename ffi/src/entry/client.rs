@@ -7,7 +7,7 @@ use shoal_rmw::{Client, Error, Gid};
 
 use super::endpoints::{self, to_gid};
 use super::service::to_info;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::gid_in;
 use crate::handle::ClientData;
 use crate::message::{Target, Typed};

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use shoal_rmw::{Error, Gid, KeyFields, Kind, Node, Qos, TypeInfo};
 
 use super::unsupported::refuse;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::stored_gid;
-use crate::handle::{check_ours, NodeData, IDENTIFIER};
+use crate::handle::{IDENTIFIER, NodeData, check_ours};
 use crate::typesupport::{MessageType, ServiceType};
 use crate::{log, sys};
 

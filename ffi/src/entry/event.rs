@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use shoal_rmw::{Event, EventKind, PolicyKind, Publisher, Status, Subscription, Totals};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::IS_HUMBLE;
 use crate::entry::callbacks::callback_of;
 use crate::entry::unsupported::refuse;
-use crate::handle::{check_ours, PublisherData, SubscriptionData, IDENTIFIER};
+use crate::handle::{IDENTIFIER, PublisherData, SubscriptionData, check_ours};
 use crate::sys;
 
 exports! {

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_int};
 
-use crate::boundary::{exports, Failure, InOut};
+use crate::boundary::{Failure, InOut, exports};
 use crate::{qos, sys};
 
 exports! {

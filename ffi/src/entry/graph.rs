@@ -6,9 +6,9 @@
 use std::ffi::c_char;
 
 use shoal_rmw::graph::EndpointInfo;
-use shoal_rmw::{graph, Kind};
+use shoal_rmw::{Kind, graph};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::{report_hash, stored_gid};
 use crate::strings::{
     allocator, check_empty, check_no_names, default_allocator, duplicate, names_and_types, not_empty, string_array,

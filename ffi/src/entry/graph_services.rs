@@ -5,7 +5,7 @@ use std::ffi::c_char;
 use shoal_rmw::graph::{self, EndpointInfo};
 use shoal_rmw::{Kind, TypeHash};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::strings::{allocator, duplicate, not_empty};
 use crate::{qos, sys};
 

@@ -3,11 +3,11 @@
 //! `rmw_shutdown` may run in a signal handler or on a signal thread while other threads use the context. So it normally
 //! only stops calls and waits, and the entities are destroyed later, by `rmw_context_fini` or at exit.
 
-use shoal_rmw::{describe_process, ignored, Context, ContextOptions, Deadline};
+use shoal_rmw::{Context, ContextOptions, Deadline, describe_process, ignored};
 
-use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
-use crate::boundary::{exports, Failure, In, InOut};
-use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
+use super::init_options::{DEFAULT_DOMAIN, check as check_options, duplicate, release};
+use crate::boundary::{Failure, In, InOut, exports};
+use crate::handle::{ContextData, Handle, IDENTIFIER, check_ours};
 use crate::programs::{rclpy, signal_handler};
 use crate::typesupport::find_type;
 use crate::{distribution, exit, fork, log, sys, trace};

@@ -2,9 +2,9 @@
 
 use std::ffi::c_char;
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution;
-use crate::handle::{check_ours, IDENTIFIER};
+use crate::handle::{IDENTIFIER, check_ours};
 use crate::strings::check_allocator;
 use crate::sys;
 

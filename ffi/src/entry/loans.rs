@@ -11,7 +11,7 @@ use shoal_rmw::{Error, Incoming, MessageInfo};
 
 use super::endpoints;
 use super::take::report;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::handle::{PublisherData, SubscriptionData};
 use crate::message::Target;
 use crate::typesupport::MessageType;

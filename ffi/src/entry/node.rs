@@ -4,7 +4,7 @@ use std::ffi::c_char;
 
 use shoal_rmw::Node;
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::exit;
 use crate::handle::NodeData;
 use crate::names;

@@ -6,7 +6,7 @@ use std::ffi::c_void;
 use shoal_rmw::cdr::BorrowedArray;
 use shoal_rmw::{ArrayUse, LoanedBuffer, Publisher};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::in_place::{self, ArrayLoan};
 use crate::message::{Serialized, Typed};
 use crate::sys;

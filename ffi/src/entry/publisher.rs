@@ -5,7 +5,7 @@ use std::ffi::c_char;
 use shoal_rmw::{Gid, Kind, Outcome, Publisher, Qos};
 
 use super::endpoints::{self, to_gid};
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::gid_in;
 use crate::handle::{NodeData, PublisherData};
 use crate::{names, qos, sys, trace};

@@ -4,7 +4,7 @@
 use std::ffi::{c_char, c_void};
 
 use super::endpoints;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::handle::IDENTIFIER;
 use crate::message::{Bytes, Serialized, Target, Typed};
 use crate::sys;

@@ -5,7 +5,7 @@ use std::ffi::{c_char, c_void};
 use shoal_rmw::{Service, ServiceInfo};
 
 use super::endpoints;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::{client_of, request_id};
 use crate::handle::ServiceData;
 use crate::message::{Target, Typed};

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use shoal_rmw::{ArrayUse, Gid, Kind, Qos, Reliability, ReservedGid, Subscription, SubscriptionOptions};
 
 use super::endpoints;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::content_filter::Condition;
 use crate::devices::Receiver;
 use crate::distribution::take_buffer_backends;
@@ -91,10 +91,10 @@ fn create(
         Subscription::new(&node, topic, info, queue_qos, rust_options)
     });
     // For the tools: this type could be taken zero-copy, but is copied so far.
-    if let Ok(subscription) = &created {
-        if message.has_numbers() {
-            subscription.set_array_use(ArrayUse::Copied);
-        }
+    if let Ok(subscription) = &created
+        && message.has_numbers()
+    {
+        subscription.set_array_use(ArrayUse::Copied);
     }
     let gid = created.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
     let subscription = node.node.add_new_sibling(created)?;

@@ -5,7 +5,7 @@ use std::ffi::c_void;
 use shoal_rmw::{ArrayUse, Holder, Incoming, MessageInfo};
 
 use super::endpoints::to_gid;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::handle::SubscriptionData;
 use crate::message::{Bytes, Target};
 use crate::{in_place, log, sys, trace};

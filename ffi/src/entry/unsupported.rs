@@ -9,7 +9,7 @@
 
 use std::ffi::c_char;
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::handle::Handle;
 use crate::sys;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use shoal_rmw::{InterruptMode, Outcome, WaitCache};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::entry::wait_arrays::Arrays;
 use crate::handle::{GuardConditionData, Owner, WaitSetData};
 use crate::sys;

@@ -1,6 +1,6 @@
 //! What all handles have in common: the identifier of their RMW, and a pointer to a Rust value.
 
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{CStr, c_char, c_void};
 
 use crate::boundary::{Failure, In, InOut};
 use crate::programs::signal_handler;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use shoal_rmw::{Client, Publisher, Service, Subscription};
 
-use super::c_struct::{expose, handle, IDENTIFIER};
+use super::c_struct::{IDENTIFIER, expose, handle};
 use super::entity::Entity;
 use crate::content_filter::Condition;
 use crate::devices::{Receiver, Sender};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use shoal_rmw::{Interrupt, Publisher, Stream};
 
-use super::c_struct::{expose, handle, IDENTIFIER};
+use super::c_struct::{IDENTIFIER, expose, handle};
 use super::entity::Entity;
 use super::guard_condition::{OwnedGuard, Owner};
 use crate::captures::{Recorder, TailReader};

@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 
 use shoal_rmw::{Context, ForkSafe, GuardCondition, Trigger};
 
-use super::c_struct::{expose, handle, IDENTIFIER};
+use super::c_struct::{IDENTIFIER, expose, handle};
 use super::entity::{Entities, Entity};
 use crate::boundary::{Failure, InOut};
 use crate::programs::signal_handler;

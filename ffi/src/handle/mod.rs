@@ -13,7 +13,7 @@ mod guard_condition;
 mod node;
 mod wait_set;
 
-pub use c_struct::{check_ours, Handle, IDENTIFIER};
+pub use c_struct::{Handle, IDENTIFIER, check_ours};
 pub use context::ContextData;
 pub use endpoints::{ClientData, PublisherData, ServiceData, SubscriptionData};
 pub use extensions::{FollowerData, InterruptData, RecorderData, StreamData};

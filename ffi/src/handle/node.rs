@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use shoal_rmw::{Kind, Node, Qos};
 
-use super::c_struct::{expose, handle, IDENTIFIER};
+use super::c_struct::{IDENTIFIER, expose, handle};
 use super::entity::{Entities, Entity};
 use super::guard_condition::{OwnedGuard, Owner};
 use crate::programs::recorders::RecorderDetector;

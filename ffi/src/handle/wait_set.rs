@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use shoal_rmw::{Context, Outcome};
 use try_lock::{Locked, TryLock};
 
-use super::c_struct::{expose, handle, IDENTIFIER};
+use super::c_struct::{IDENTIFIER, expose, handle};
 use crate::boundary::Failure;
 use crate::programs::rclcpp::GraphListener;
 use crate::programs::rclpy::is_python_thread;

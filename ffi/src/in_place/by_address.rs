@@ -6,8 +6,8 @@
 //! message. Two threads therefore never add or free the same key at once, and a program that hands a message to another
 //! thread synchronizes the two anyway. A mutex protects each value.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use shoal_rmw::{ForkSafe, Mutex};
 

@@ -10,8 +10,8 @@
 
 use std::ops::Range;
 use std::ptr::NonNull;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use shoal_rmw::{Error, LoanedBuffer, Publisher, Result, SharedBytes};
 
@@ -111,10 +111,10 @@ impl ArrayLoan {
     /// # Errors
     /// The process is a forked child of the process that borrowed the memory.
     pub fn keep(&self) -> Result<()> {
-        if let Lender::Publisher(publisher, lent) = &self.lender {
-            if !self.is_kept() {
-                publisher.keep_buffer(*lent)?;
-            }
+        if let Lender::Publisher(publisher, lent) = &self.lender
+            && !self.is_kept()
+        {
+            publisher.keep_buffer(*lent)?;
         }
         self.kept.store(true, Ordering::Relaxed);
         Ok(())

@@ -6,8 +6,8 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use shoal_rmw::action_names::is_of_action;
 use shoal_rmw::Deadline;
+use shoal_rmw::action_names::is_of_action;
 
 use crate::typesupport::ServiceType;
 

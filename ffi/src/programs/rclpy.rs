@@ -6,11 +6,11 @@
 //! Tests for Ctrl-C and for workers: `tests/ros/cases/black_box.py`.
 
 use std::ffi::{c_int, c_void};
-use std::ptr::{null_mut, NonNull};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::ptr::{NonNull, null_mut};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::python::api::{symbol, Api, Object};
+use crate::python::api::{Api, Object, symbol};
 
 /// Two functions of CPython, which any thread may call at any time, even without the GIL.
 #[derive(Clone, Copy)]

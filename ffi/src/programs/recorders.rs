@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use shoal_rmw::graph::EndpointInfo;
-use shoal_rmw::{History, Kind, Qos, KEEP_ALL_DEPTH};
+use shoal_rmw::{History, KEEP_ALL_DEPTH, Kind, Qos};
 
 /// The default name of the node of `ros2 bag record`, and the type of a service that it offers under any name.
 const ROSBAG2_NAME: &CStr = c"rosbag2_recorder";

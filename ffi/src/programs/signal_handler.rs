@@ -24,7 +24,7 @@ const STOP: c_int = 5;
 type Visitor = extern "C" fn(frame: *mut c_void, search: *mut c_void) -> c_int;
 
 // The unwinder of C++ exceptions and Rust panics. It allocates nothing.
-extern "C" {
+unsafe extern "C" {
     fn _Unwind_Backtrace(visit: Visitor, search: *mut c_void) -> c_int;
     fn _Unwind_GetIPInfo(frame: *mut c_void, is_interrupted: *mut c_int) -> *mut c_void;
 }

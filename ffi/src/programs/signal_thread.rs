@@ -10,7 +10,7 @@
 //!
 //! Tests: `ffi/tests/api/shutdown.rs`, and the exits in `tests/ros/cases/black_box.py`.
 
-use std::fs::{read_dir, DirEntry};
+use std::fs::{DirEntry, read_dir};
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 use std::time::Duration;
 

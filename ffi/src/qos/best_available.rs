@@ -5,7 +5,7 @@
 
 use shoal_rmw::{Durability, Liveliness, Qos, Reliability};
 
-use super::{to_rmw_time, INFINITE};
+use super::{INFINITE, to_rmw_time};
 use crate::sys;
 
 /// Whether a deadline or lease duration is "best available", which ROS encodes as one nanosecond less than infinite.

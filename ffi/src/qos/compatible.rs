@@ -152,9 +152,9 @@ fn liveliness(profile: &sys::rmw_qos_profile_t) -> Level {
 
 #[cfg(test)]
 mod tests {
-    use shoal_rmw::{qos_compatible, Durability, Liveliness, Qos, Reliability};
+    use shoal_rmw::{Durability, Liveliness, Qos, Reliability, qos_compatible};
 
-    use super::super::{tests::system_default, to_profile, INFINITE};
+    use super::super::{INFINITE, tests::system_default, to_profile};
     use super::*;
 
     #[test]

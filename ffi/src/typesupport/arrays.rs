@@ -2,13 +2,13 @@
 //! path.
 
 use std::borrow::Cow;
-use std::ffi::{c_char, CString};
+use std::ffi::{CString, c_char};
 
 use shoal_message::cdr::{BorrowedArray, ContainerLayout, Heap};
 use shoal_message::{FieldPath, Segment};
 
 use super::introspection::{
-    container_layout, find, is_fixed, list, name_of, nested, scalar, sequence, Binding, Member, Members,
+    Binding, Member, Members, container_layout, find, is_fixed, list, name_of, nested, scalar, sequence,
 };
 use super::types::MessageType;
 

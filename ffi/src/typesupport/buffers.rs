@@ -4,12 +4,12 @@
 //! The plugin does not use the introspection functions for these fields: they throw exceptions, and the C versions also
 //! mistake a buffer object for its bytes.
 
-use shoal_message::cdr::{BufferFunctions, ContainerLayout, SequenceAccess, MAX_REASON_BYTES};
+use shoal_message::cdr::{BufferFunctions, ContainerLayout, MAX_REASON_BYTES, SequenceAccess};
 
 use super::introspection::Member;
 use crate::sys::{
-    shoal_buffer_fetch, shoal_buffer_resize, shoal_buffer_view, shoal_buffer_words, shoal_bytes_fetch,
-    shoal_bytes_resize, shoal_bytes_view, shoal_bytes_words, SHOAL_REASON,
+    SHOAL_REASON, shoal_buffer_fetch, shoal_buffer_resize, shoal_buffer_view, shoal_buffer_words, shoal_bytes_fetch,
+    shoal_bytes_resize, shoal_bytes_view, shoal_bytes_words,
 };
 
 const _: () = assert!(MAX_REASON_BYTES == SHOAL_REASON as usize, "bridge.h has another length for reasons");
@@ -32,19 +32,11 @@ pub(super) fn in_cpp(member: &Member) -> Option<SequenceAccess> {
 /// The memory layout of a sequence in a C message.
 pub(super) fn layout_in_c(member: &Member) -> ContainerLayout {
     const PLAIN: ContainerLayout = ContainerLayout::CSequence;
-    if member.is_rosidl_buffer_ {
-        ContainerLayout::InBuffer(&PLAIN, shoal_bytes_words)
-    } else {
-        PLAIN
-    }
+    if member.is_rosidl_buffer_ { ContainerLayout::InBuffer(&PLAIN, shoal_bytes_words) } else { PLAIN }
 }
 
 /// The memory layout of a sequence in a C++ message.
 pub(super) fn layout_in_cpp(member: &Member) -> ContainerLayout {
     const PLAIN: ContainerLayout = ContainerLayout::StdVector;
-    if member.is_rosidl_buffer_ {
-        ContainerLayout::InBuffer(&PLAIN, shoal_buffer_words)
-    } else {
-        PLAIN
-    }
+    if member.is_rosidl_buffer_ { ContainerLayout::InBuffer(&PLAIN, shoal_buffer_words) } else { PLAIN }
 }

@@ -9,10 +9,10 @@ use std::ffi::c_void;
 
 use shoal_message::cdr::{BoolVectorFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess};
 use shoal_message::filter::{Fields, Schema, Type, Unresolved, Value};
-use shoal_message::{filter, FieldPath, Segment};
+use shoal_message::{FieldPath, Segment, filter};
 
 use super::introspection::{
-    find, is_fixed, is_wide, list, name_of, names, nested, scalar, Binding, Member, Members, Scalar,
+    Binding, Member, Members, Scalar, find, is_fixed, is_wide, list, name_of, names, nested, scalar,
 };
 use super::scratch::Scratch;
 use super::types::MessageType;
@@ -273,10 +273,10 @@ fn index_of(member: &Member, part: Segment) -> Result<Option<usize>, String> {
 
 fn leaf(binding: &Binding, member: &Member, part: Segment) -> Result<Leaf, String> {
     let found = scalar(member);
-    if let (Some(Scalar::Bool), Some(functions), Some(index)) = (found, binding.bool_vector, index_of(member, part)?) {
-        if !is_fixed(member) {
-            return Ok(Leaf::PackedBool { functions, index });
-        }
+    if let (Some(Scalar::Bool), Some(functions), Some(index)) = (found, binding.bool_vector, index_of(member, part)?)
+        && !is_fixed(member)
+    {
+        return Ok(Leaf::PackedBool { functions, index });
     }
     match found {
         Some(scalar) => Ok(Leaf::Scalar(scalar)),

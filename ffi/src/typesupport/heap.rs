@@ -8,8 +8,8 @@
 //! call of `mallopt`, this overrides no setting: glibc stops adjusting its thresholds once the user has set one.
 //! After `mlockall(MCL_FUTURE)`, the block causes page faults once.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Once;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::log;
 

@@ -4,7 +4,7 @@
 //! The introspection structures of C and C++ have the same memory layout, which `bridge.cc` checks when it is compiled.
 //! So the same code reads both. Only strings and sequences are accessed differently, which a [`Binding`] describes.
 
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{CStr, c_char, c_void};
 use std::sync::Arc;
 
 use shoal_message::cdr::{
@@ -18,18 +18,18 @@ use crate::sys::{
     rosidl_typesupport_introspection_c__ROS_TYPE_CHAR as CHAR,
     rosidl_typesupport_introspection_c__ROS_TYPE_DOUBLE as DOUBLE,
     rosidl_typesupport_introspection_c__ROS_TYPE_FLOAT as FLOAT,
+    rosidl_typesupport_introspection_c__ROS_TYPE_INT8 as INT8,
     rosidl_typesupport_introspection_c__ROS_TYPE_INT16 as INT16,
     rosidl_typesupport_introspection_c__ROS_TYPE_INT32 as INT32,
     rosidl_typesupport_introspection_c__ROS_TYPE_INT64 as INT64,
-    rosidl_typesupport_introspection_c__ROS_TYPE_INT8 as INT8,
     rosidl_typesupport_introspection_c__ROS_TYPE_LONG_DOUBLE as LONG_DOUBLE,
     rosidl_typesupport_introspection_c__ROS_TYPE_MESSAGE as MESSAGE,
     rosidl_typesupport_introspection_c__ROS_TYPE_OCTET as OCTET,
     rosidl_typesupport_introspection_c__ROS_TYPE_STRING as STRING,
+    rosidl_typesupport_introspection_c__ROS_TYPE_UINT8 as UINT8,
     rosidl_typesupport_introspection_c__ROS_TYPE_UINT16 as UINT16,
     rosidl_typesupport_introspection_c__ROS_TYPE_UINT32 as UINT32,
     rosidl_typesupport_introspection_c__ROS_TYPE_UINT64 as UINT64,
-    rosidl_typesupport_introspection_c__ROS_TYPE_UINT8 as UINT8,
     rosidl_typesupport_introspection_c__ROS_TYPE_WCHAR as WCHAR,
     rosidl_typesupport_introspection_c__ROS_TYPE_WSTRING as WSTRING,
 };

@@ -15,7 +15,7 @@ use shoal_message::{TypeHash, TypeModel};
 use shoal_rmw::ForkSafe;
 
 use super::heap;
-use super::introspection::{broken, layout, type_name, Binding, Introspection, Members, TypeSupportError};
+use super::introspection::{Binding, Introspection, Members, TypeSupportError, broken, layout, type_name};
 use super::lookup::find_introspection;
 use super::model;
 use super::types::{MessageType, ServiceType};

@@ -1,6 +1,6 @@
 //! Finds the introspection of a type, given the type support handle that rcl passes.
 
-use std::ffi::{c_char, CStr};
+use std::ffi::{CStr, c_char};
 
 use super::introspection::{Binding, TypeSupportError};
 use super::{c, cpp};
@@ -63,11 +63,7 @@ pub(super) unsafe fn find_introspection<T: Handle>(handle: *const T) -> Result<F
 /// The bindings (C and C++) in the order in which to try them. The caller's own language comes first, because asking
 /// for the other one loads another library or fails with an error text.
 fn bindings(given: &CStr) -> [&'static Binding; 2] {
-    if given.to_bytes().ends_with(b"_cpp") {
-        [&cpp::BINDING, &c::BINDING]
-    } else {
-        [&c::BINDING, &cpp::BINDING]
-    }
+    if given.to_bytes().ends_with(b"_cpp") { [&cpp::BINDING, &c::BINDING] } else { [&c::BINDING, &cpp::BINDING] }
 }
 
 /// Takes the text of a failed look-up from the rcutils error state, and clears the state.

@@ -3,7 +3,7 @@
 
 use shoal_message::{Container, Element, Field, KeyFields, Scalar, TypeModel};
 
-use super::introspection::{is_fixed, list, name_of, nested, type_name, Member, Members};
+use super::introspection::{Member, Members, is_fixed, list, name_of, nested, type_name};
 use super::types::{MessageType, ServiceType};
 use crate::distribution::is_key;
 use crate::sys;

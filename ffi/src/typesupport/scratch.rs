@@ -5,7 +5,7 @@ use std::sync::Arc;
 use shoal_message::cdr::{DecodeError, EncodeError};
 use shoal_rmw::Incoming;
 
-use super::introspection::{broken, TypeSupportError};
+use super::introspection::{TypeSupportError, broken};
 use super::types::MessageType;
 
 /// An initialized message. Its type support has created it, and finalizes it when this value is dropped.

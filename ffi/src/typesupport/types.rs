@@ -1,13 +1,13 @@
 //! Message and service types as the rest of the plugin uses them.
 
 use std::ptr::NonNull;
-use std::sync::atomic::AtomicBool;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
-use shoal_message::cdr::{Layout, Plan};
 use shoal_message::TypeHash;
+use shoal_message::cdr::{Layout, Plan};
 
-use super::introspection::{layout, Introspection, TypeSupportError};
+use super::introspection::{Introspection, TypeSupportError, layout};
 use crate::sys;
 
 /// A message type that can be encoded and decoded.

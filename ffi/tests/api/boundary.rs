@@ -2,7 +2,7 @@
 //! panics.
 
 use crate::common::{self, take_error};
-use rmw_shoal::boundary::hooks::{panic_in, Answer};
+use rmw_shoal::boundary::hooks::{Answer, panic_in};
 use rmw_shoal::distribution::IS_BEFORE_KILTED;
 use rmw_shoal::{entry, sys};
 

@@ -6,7 +6,7 @@ use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use crate::common::{default_profile, ok, set_bool_type, take_error, Text, World};
+use crate::common::{Text, World, default_profile, ok, set_bool_type, take_error};
 use rmw_shoal::sys;
 use shoal_test_support::patience;
 

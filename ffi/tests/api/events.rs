@@ -2,11 +2,11 @@
 //! events.
 
 use std::ffi::c_void;
-use std::ptr::{null_mut, NonNull};
+use std::ptr::{NonNull, null_mut};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{a_day, default_profile, ok, take_error, Pair, Text};
+use crate::common::{Pair, Text, a_day, default_profile, ok, take_error};
 use rmw_shoal::sys;
 use shoal_test_support::patience;
 

@@ -2,7 +2,7 @@
 
 use std::ffi::CStr;
 
-use crate::common::{ok, take_error, Pair, World};
+use crate::common::{Pair, World, ok, take_error};
 use rmw_shoal::sys;
 
 fn strings(array: &sys::rcutils_string_array_t) -> Vec<String> {

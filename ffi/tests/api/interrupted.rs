@@ -5,9 +5,9 @@ use std::ffi::{c_int, c_void};
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use crate::common::{ok, options_of_role, take_error, Text, World};
+use crate::common::{Text, World, ok, options_of_role, take_error};
 use rmw_shoal::sys;
-use shoal_test_support::{role, run, TempDir};
+use shoal_test_support::{TempDir, role, run};
 
 /// More than a page on every platform.
 const READABLE: usize = 1 << 16;

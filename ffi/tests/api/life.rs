@@ -4,7 +4,7 @@
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 
-use crate::common::{self, ok, options, take_error, World};
+use crate::common::{self, World, ok, options, take_error};
 use rmw_shoal::sys;
 use shoal_test_support::sized;
 

@@ -2,12 +2,12 @@
 //! of errors. Some types are made by hand for their size.
 
 use std::cell::Cell;
-use std::ffi::{c_void, CStr, CString};
+use std::ffi::{CStr, CString, c_void};
 use std::mem::zeroed;
 use std::ptr::null_mut;
 use std::time::Duration;
 
-use crate::common::{find_itself, message_type, ok, string_type, take_error, World};
+use crate::common::{World, find_itself, message_type, ok, string_type, take_error};
 use crate::in_place::forks::child_keeps;
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 

@@ -6,8 +6,8 @@ use std::sync::mpsc::channel;
 use rmw_shoal::sys;
 use shoal_test_support::{isolated, until};
 
-use crate::common::arrays::{Message, Pair, Type, LANGUAGES};
-use crate::common::{a_day, ok, World};
+use crate::common::arrays::{LANGUAGES, Message, Pair, Type};
+use crate::common::{World, a_day, ok};
 
 const BYTES: usize = 8 << 20;
 

@@ -2,16 +2,16 @@
 
 use std::ffi::{CStr, CString};
 use std::ptr::null_mut;
-use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{a_day, options_of_role, World};
+use crate::common::{World, a_day, options_of_role};
 use rmw_shoal::sys;
 use shoal_client::Deaths;
 use shoal_rmw::{Context, ContextOptions, Discovery, ForkSafe};
 use shoal_test_fixtures::when_asleep;
-use shoal_test_support::{isolated, role, run, watchdog, TempDir};
+use shoal_test_support::{TempDir, isolated, role, run, watchdog};
 
 /// The head start of the thread of a shutdown.
 const PROMISED: Duration = Duration::from_millis(50);
@@ -200,7 +200,8 @@ fn exits_in_a_signal_handler() {
 /// The nodes whose death a black box would report after this role.
 fn deaths_of(name: &str) -> Vec<String> {
     let root = TempDir::in_shared_memory();
-    std::env::set_var("SHOAL_DIR", root.path());
+    // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+    unsafe { std::env::set_var("SHOAL_DIR", root.path()) };
     let domain_id = options_of_role(Some(c"/")).domain_id;
     let options =
         ContextOptions { domain_id, enclave: "/".into(), discovery: Discovery::Localhost, security_enforced: false };

@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 
-use crate::common::{a_day, default_profile, ok, set_bool_type, take_error, Pair, Text, World};
+use crate::common::{Pair, Text, World, a_day, default_profile, ok, set_bool_type, take_error};
 use rmw_shoal::sys;
 
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };

@@ -1,12 +1,12 @@
 //! The events of ros2_tracing, as a stand-in for libtracetools notes them (tests/c/tracetools.c).
 
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{CStr, c_char, c_void};
 use std::path::{Path, PathBuf};
 use std::ptr::null_mut;
 use std::sync::OnceLock;
 
-use crate::common::native::{compiler, link, Language};
-use crate::common::{default_profile, message_type, ok, set_bool_type, symbol, Text, World};
+use crate::common::native::{Language, compiler, link};
+use crate::common::{Text, World, default_profile, message_type, ok, set_bool_type, symbol};
 use rmw_shoal::sys;
 use shoal_test_support::isolated_with;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::c_void;
 use std::ptr::null_mut;
 
-use crate::common::{self, string_type, take_error, Pair, World};
+use crate::common::{self, Pair, World, string_type, take_error};
 use rmw_shoal::entry::unsupported::{always, partly};
 use rmw_shoal::sys;
 

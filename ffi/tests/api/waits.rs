@@ -1,11 +1,11 @@
 //! Waits with many idle entries through the C API.
 
-use std::ffi::{c_void, CString};
+use std::ffi::{CString, c_void};
 use std::ptr::null_mut;
 use std::sync::atomic::AtomicPtr;
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::common::{a_day, take_error, Text, World};
+use crate::common::{Text, World, a_day, take_error};
 use rmw_shoal::sys;
 use shoal_test_fixtures::when_asleep;
 use shoal_test_support::isolated;

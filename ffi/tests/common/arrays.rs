@@ -1,12 +1,12 @@
 //! Messages of sensor_msgs with long arrays, and a publisher and a subscription for them.
 
-use std::ffi::{c_char, c_void, CStr, CString};
+use std::ffi::{CStr, CString, c_char, c_void};
 use std::mem::zeroed;
 use std::ptr::null_mut;
 
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 
-use super::{message_type, ok, World};
+use super::{World, message_type, ok};
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;

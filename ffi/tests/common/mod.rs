@@ -4,7 +4,7 @@
 pub mod arrays;
 pub mod native;
 
-use std::ffi::{c_char, c_void, CStr, CString};
+use std::ffi::{CStr, CString, c_char, c_void};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -247,11 +247,7 @@ pub fn message_type(language: &str, package: &str, message: &str) -> *const Supp
 pub unsafe extern "C" fn find_itself(support: *const Support, identifier: *const c_char) -> *const Support {
     // SAFETY: both are what the library under test was given here.
     let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
-    if same {
-        support
-    } else {
-        std::ptr::null()
-    }
+    if same { support } else { std::ptr::null() }
 }
 
 /// The C type support of `std_msgs/msg/String`.

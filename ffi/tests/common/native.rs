@@ -14,10 +14,19 @@ pub const LIBRARIES: &str = env!("SHOAL_ROS_LIB");
 
 const STRICT: [&str; 4] = ["-Wall", "-Wextra", "-Werror", "-pedantic"];
 
-/// Where the plugin lies that was built together with this test.
-pub fn plugin_folder() -> PathBuf {
+/// The folder with the programs of this build, such as target/debug. This test is in `build/rmw_shoal/HASH/out` there.
+pub fn programs_folder() -> PathBuf {
     let test = std::env::current_exe().expect("the path of this test");
-    test.parent().expect("its folder").into()
+    test.ancestors().nth(5).expect("the folder of the profile").into()
+}
+
+/// The folder of the plugin. Cargo does not tell a test where that is, and has a folder for each set of features. It
+/// has built the plugin before this test, so the newest plugin has the current source code.
+pub fn plugin_folder() -> PathBuf {
+    let builds = std::fs::read_dir(programs_folder().join("build/rmw_shoal")).expect("cargo's builds of this package");
+    let folders = builds.map(|build| build.expect("an entry").path().join("out"));
+    let plugins = folders.filter_map(|folder| Some((modified(folder.join("librmw_shoal.so"))?, folder)));
+    plugins.max().expect("cargo has built the plugin").1
 }
 
 /// A compiler that knows the headers of ROS and ours.

@@ -1,24 +1,24 @@
 //! Characters and small integers as filters compare them. The messages of rosidl have no field of type `char` (it comes
 //! from IDL files alone), so the types are made by hand.
 
-use std::ffi::{c_void, CStr};
+use std::ffi::{CStr, c_void};
 use std::mem::zeroed;
 
 use crate::common::find_itself;
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 use rmw_shoal::typesupport::{MessageType, Scratch};
+use shoal_rmw::Incoming;
 use shoal_rmw::cdr::ENCAPSULATION;
 use shoal_rmw::filter::Filter;
-use shoal_rmw::Incoming;
 
 use crate::typesupport::message::Members;
 use sys::{
     rosidl_typesupport_introspection_c__ROS_TYPE_CHAR as CHAR,
-    rosidl_typesupport_introspection_c__ROS_TYPE_INT16 as INT16,
     rosidl_typesupport_introspection_c__ROS_TYPE_INT8 as INT8,
+    rosidl_typesupport_introspection_c__ROS_TYPE_INT16 as INT16,
     rosidl_typesupport_introspection_c__ROS_TYPE_OCTET as OCTET,
-    rosidl_typesupport_introspection_c__ROS_TYPE_UINT16 as UINT16,
     rosidl_typesupport_introspection_c__ROS_TYPE_UINT8 as UINT8,
+    rosidl_typesupport_introspection_c__ROS_TYPE_UINT16 as UINT16,
     rosidl_typesupport_introspection_c__ROS_TYPE_WCHAR as WCHAR,
 };
 

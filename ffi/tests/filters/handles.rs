@@ -1,11 +1,11 @@
 //! Subscriptions, publishers and filter options as the C API has them.
 
-use std::ffi::{c_char, CStr, CString};
+use std::ffi::{CStr, CString, c_char};
 use std::ptr::null_mut;
 
 use rmw_shoal::sys;
 
-use crate::common::{self, ok, take_error, World};
+use crate::common::{self, World, ok, take_error};
 use crate::typesupport::message::{Handle, Message};
 
 type Options = sys::rmw_subscription_content_filter_options_t;

@@ -4,14 +4,14 @@ mod characters;
 mod handles;
 mod put;
 
-use std::ffi::{c_char, CStr};
+use std::ffi::{CStr, c_char};
 use std::ptr::{null, null_mut};
 
-use crate::common::{ok, take_error, World};
+use crate::common::{World, ok, take_error};
 use crate::typesupport::message::{Handle, Language, Message, Types};
 use crate::typesupport::prefix;
 use handles::{Filter, Reader, Writer};
-use put::{put, Put};
+use put::{Put, put};
 use rmw_shoal::sys;
 use rmw_shoal::typesupport::MessageType;
 use shoal_rmw::filter::Portable;

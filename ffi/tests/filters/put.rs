@@ -1,6 +1,6 @@
 //! Values for single fields of C messages.
 
-use std::ffi::{c_char, CStr, CString};
+use std::ffi::{CStr, CString, c_char};
 
 use rmw_shoal::sys;
 

@@ -7,8 +7,8 @@ use std::ptr::null_mut;
 use rmw_shoal::sys;
 use shoal_test_support::isolated;
 
-use crate::common::arrays::{first, Message, Pair, Type, LANGUAGES};
-use crate::common::{ok, World};
+use crate::common::arrays::{LANGUAGES, Message, Pair, Type, first};
+use crate::common::{World, ok};
 use shoal_test_fixtures::loans::body;
 
 /// Frames of this size share their first and last page with other frames.

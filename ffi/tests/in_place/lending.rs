@@ -4,8 +4,8 @@ use std::ptr::null_mut;
 
 use rmw_shoal::sys;
 
-use crate::common::arrays::{first, owned, Message, Pair, Type, LANGUAGES};
-use crate::common::{ok, take_error, World};
+use crate::common::arrays::{LANGUAGES, Message, Pair, Type, first, owned};
+use crate::common::{World, ok, take_error};
 use shoal_test_fixtures::loans::body;
 
 #[test]

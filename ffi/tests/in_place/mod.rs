@@ -6,8 +6,8 @@ mod lending;
 use std::ffi::c_char;
 use std::ptr::null_mut;
 
-use crate::common::arrays::{first, owned, Message, Pair, Type, LANGUAGES};
-use crate::common::{ok, take_error, World};
+use crate::common::arrays::{LANGUAGES, Message, Pair, Type, first, owned};
+use crate::common::{World, ok, take_error};
 use rmw_shoal::sys;
 use shoal_test_fixtures::loans::body;
 

@@ -4,16 +4,16 @@ use std::any::Any;
 use std::sync::Arc;
 
 use shoal_rmw::{
-    wait, Client, EventKind, GuardCondition, Node, Publisher, Qos, Service, Stream, Subscription, TypeInfo, Waitable,
+    Client, EventKind, GuardCondition, Node, Publisher, Qos, Service, Stream, Subscription, TypeInfo, Waitable, wait,
 };
 use shoal_test_fixtures::queues::keep_all;
-use shoal_test_fixtures::{bytes_type, client, context, depth, domain, node, publisher, service, subscription, Bytes};
+use shoal_test_fixtures::{Bytes, bytes_type, client, context, depth, domain, node, publisher, service, subscription};
 use shoal_test_fixtures::{files, parent_domain, send, start_child};
 use shoal_test_support::{listen, patience, say, until};
 
 use super::Policy;
 use crate::system_calls::Calls;
-use crate::{allocations, WARM_UP};
+use crate::{WARM_UP, allocations};
 
 const HOUR: i64 = 3_600_000_000_000;
 

@@ -11,7 +11,7 @@ use shoal_rmw::ForkSafe;
 
 use crate::common::{Text, World};
 use crate::system_calls::Calls;
-use crate::{Topic, ALLOCATIONS, WARM_UP};
+use crate::{ALLOCATIONS, Topic, WARM_UP};
 use shoal_test_fixtures::A_DAY;
 
 /// The first version of the kernel's `sched_attr`.

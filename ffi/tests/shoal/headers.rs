@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::Stdio;
 
-use crate::common::native::{compiler, Language};
+use crate::common::native::{Language, compiler};
 
 fn compiles(language: Language, header: &str, code: &str) {
     let name = if language == Language::C { "c" } else { "c++" };

@@ -1,6 +1,6 @@
 //! A signal ends a wait, at rest and while samples pour in; another signal does not.
 
-use super::programs::{in_each_language, Program, Roles, Stage};
+use super::programs::{Program, Roles, Stage, in_each_language};
 use crate::common::watchdog;
 
 fn end(mut reader: Program) {

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use shoal_test_support::{Process, TempDir};
 
 use super::rust;
-use crate::common::native::{compile, plugin_folder, started, Language};
+use crate::common::native::{Language, compile, programs_folder, started};
 
 /// The programs of one language for the three roles. Each entry has the name of a program, and then the arguments that
 /// come before those of the role.
@@ -82,7 +82,7 @@ impl Stage {
     /// As [`start`](Self::start), with `shoal` in PATH.
     pub fn start_with_shoal(&self, source: &str, arguments: &[&str]) -> Program {
         // The tests of the workspace have built it.
-        let programs = plugin_folder().join("..");
+        let programs = programs_folder();
         assert!(programs.join("shoal").is_file(), "this test needs `shoal`: run `cargo build -p shoal-cli` first");
         let mut command = started(&compiled(source));
         command.args(arguments).env("SHOAL_DIR", self.dir.path()).env("PATH", programs).env_remove("ROS_DOMAIN_ID");

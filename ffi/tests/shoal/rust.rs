@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_rmw::{wait_in, Context, Interrupt, InterruptMode, Outcome, Subscription, Waitable};
+use shoal_rmw::{Context, Interrupt, InterruptMode, Outcome, Subscription, Waitable, wait_in};
 use shoal_test_fixtures::*;
 use shoal_test_support::{parameter, patience};
 

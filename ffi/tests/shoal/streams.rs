@@ -1,6 +1,6 @@
 //! Finished, killed, destroyed and silent producers, as readers in each language see them: each outcome behind the last sample.
 
-use super::programs::{in_each_language, Program, Roles, Stage};
+use super::programs::{Program, Roles, Stage, in_each_language};
 use crate::common::watchdog;
 
 const COUNT: usize = 300;

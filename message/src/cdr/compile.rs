@@ -31,7 +31,7 @@ impl Position {
     }
 
     fn is_aligned(self, to: usize) -> bool {
-        self.modulus >= to && self.remainder % to == 0
+        self.modulus >= to && self.remainder.is_multiple_of(to)
     }
 
     /// Skips the padding before a value that is aligned to `to`.
@@ -96,7 +96,7 @@ impl Compiler<'_> {
         };
         let align = if matches!(field.kind, Kind::Primitive { .. }) { align } else { 1 };
         let fits = field.offset.checked_add(len).is_some_and(|end| end <= layout.size_of);
-        if fits && len > 0 && field.offset % align == 0 {
+        if fits && len > 0 && field.offset.is_multiple_of(align) {
             return Ok(());
         }
         let (message, field_path) = (self.root.to_owned(), path.to_owned());
@@ -209,11 +209,7 @@ impl Compiler<'_> {
 
     /// The run for one element, if a single copy may encode a whole array of such elements.
     fn merged_run(&self, element: &Program, stride: usize) -> Option<Run> {
-        if self.merge {
-            element.as_repeated_run(stride)
-        } else {
-            None
-        }
+        if self.merge { element.as_repeated_run(stride) } else { None }
     }
 
     /// Compiles a program for one element, which may start at any position.

@@ -4,13 +4,13 @@
 //! A plan has two programs (lists of operations): `native` for little endian, which merges adjacent fields into one
 //! copy, and `swapped` for big endian, which merges none. [`walk`] runs either of them.
 
+use super::Plan;
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::borrowed::{ArrayFiller, CopyAll, LongArray};
 use super::bulk;
 use super::error::DecodeError;
-use super::program::{aligned, padding, Element, FieldId, Op, Program, Run, Sequence};
+use super::program::{Element, FieldId, Op, Program, Run, Sequence, aligned, padding};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
-use super::Plan;
 
 impl Plan {
     /// Reads a body into a message. Another process may write to the body during the call: each value is copied first,
@@ -291,7 +291,7 @@ unsafe fn string<const SWAP: bool>(
     let len = match len.checked_sub(1) {
         // SAFETY: `take` returned len + 1 readable bytes.
         Some(len) if unsafe { from.add(len).read() } != 0 => {
-            return Err(Failure::new(field, DecodeCause::NotTerminated))
+            return Err(Failure::new(field, DecodeCause::NotTerminated));
         }
         Some(len) => len,
         // Some implementations write the empty string without a terminator.
@@ -299,13 +299,13 @@ unsafe fn string<const SWAP: bool>(
     };
     // Only very long strings use `assign`. For a shorter string, zero-filling stays within the CPU caches, and
     // `bulk::copy` avoids a slow case of memcpy.
-    if len > bulk::MAX_CACHED_BYTES {
-        if let StringAccess::Functions(StringFunctions { assign: Some(assign), .. }) = access {
-            // SAFETY: the caller's promise, and the body has `len` bytes there.
-            return unsafe { assign(at.cast(), from, len) }
-                .then_some(())
-                .ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
-        }
+    if len > bulk::MAX_CACHED_BYTES
+        && let StringAccess::Functions(StringFunctions { assign: Some(assign), .. }) = access
+    {
+        // SAFETY: the caller's promise, and the body has `len` bytes there.
+        return unsafe { assign(at.cast(), from, len) }
+            .then_some(())
+            .ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
     }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
     unsafe {

@@ -7,12 +7,12 @@ use std::ffi::c_void;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 
-use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, MAX_REASON_BYTES};
+use super::Plan;
+use super::access::{BufferFunctions, MAX_REASON_BYTES, RawSequence, SequenceAccess, Span, StringAccess};
 use super::bulk;
 use super::error::EncodeError;
-use super::program::{aligned, Element, FieldId, Op, Program, Run, Sequence};
+use super::program::{Element, FieldId, Op, Program, Run, Sequence, aligned};
 use super::read_ahead::{BLOCK_BYTES, MIN_ARRAY_BYTES};
-use super::Plan;
 
 /// Receives reports on how far the first long array of numbers in a body is written, so that readers can read ahead.
 pub trait Progress {
@@ -516,11 +516,7 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
             Element::Run(run) => {
                 let all = Run { len: bytes(run.len)?, align: run.align };
                 // Only a sequence of plain numbers has a layout, and only those are read ahead.
-                if layout.is_some() {
-                    sink.numbers(data, all, field)
-                } else {
-                    copy(data, all, field, sink)
-                }
+                if layout.is_some() { sink.numbers(data, all, field) } else { copy(data, all, field, sink) }
             }
             Element::Bools => bools(data, len, field, sink),
             Element::Program { stride, body } => (0..len).try_for_each(|i| walk(body, data.add(i * stride), sink)),

@@ -7,7 +7,9 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum CompileError {
     /// A field extends beyond the end of its structure, or is not aligned for its type.
-    #[error("type {message}: field '{field}' at offset {offset} with {len} bytes is misaligned or outside its structure of {size_of} bytes; rebuild the interface package")]
+    #[error(
+        "type {message}: field '{field}' at offset {offset} with {len} bytes is misaligned or outside its structure of {size_of} bytes; rebuild the interface package"
+    )]
     Misplaced {
         /// Type name.
         message: String,
@@ -31,7 +33,9 @@ pub enum CompileError {
         width: usize,
     },
     /// A sequence that may be in the memory of a device has elements that are not bytes.
-    #[error("type {message}: field '{field}' may be stored in the memory of a device, but its elements are not bytes, as this middleware expects there; use a plugin for the type's ROS 2 distribution")]
+    #[error(
+        "type {message}: field '{field}' may be stored in the memory of a device, but its elements are not bytes, as this middleware expects there; use a plugin for the type's ROS 2 distribution"
+    )]
     NotBytes {
         /// Type name.
         message: String,
@@ -66,7 +70,9 @@ pub enum CompileError {
 #[derive(Debug, Error, Eq, PartialEq)]
 pub enum EncodeError {
     /// Encoding needs more room than was measured, because another thread changed the message meanwhile.
-    #[error("field '{field}': needs {needed} more bytes where {left} are left; was the message changed while it was being published?")]
+    #[error(
+        "field '{field}': needs {needed} more bytes where {left} are left; was the message changed while it was being published?"
+    )]
     NoRoom {
         /// The path of the field.
         field: String,
@@ -76,7 +82,9 @@ pub enum EncodeError {
         left: usize,
     },
     /// A C container claims to have elements, but has no memory.
-    #[error("field '{field}': says {size} elements but its data pointer is NULL; initialise the message with its __init function")]
+    #[error(
+        "field '{field}': says {size} elements but its data pointer is NULL; initialise the message with its __init function"
+    )]
     NullData {
         /// The path of the field.
         field: String,
@@ -102,7 +110,9 @@ pub enum EncodeError {
         bound: usize,
     },
     /// The bytes are in the memory of a device, and could not be copied from there.
-    #[error("field '{field}': its {len} bytes are in the memory of a device and could not be copied from there: {reason}; copy them to CPU memory before publishing")]
+    #[error(
+        "field '{field}': its {len} bytes are in the memory of a device and could not be copied from there: {reason}; copy them to CPU memory before publishing"
+    )]
     OnDevice {
         /// The path of the field.
         field: String,
@@ -129,7 +139,9 @@ pub enum DecodeError {
     #[error("encapsulation {0:02x?} is not plain CDR (00 01 little endian or 00 00 big endian)")]
     Encapsulation([u8; 4]),
     /// The body ends inside a field.
-    #[error("field '{field}': needs {needed} bytes where {left} are left; sender and receiver disagree about the type, or the data is cut off")]
+    #[error(
+        "field '{field}': needs {needed} bytes where {left} are left; sender and receiver disagree about the type, or the data is cut off"
+    )]
     Truncated {
         /// The path of the field.
         field: String,

@@ -1,9 +1,9 @@
 //! Zero-copy decoding: decodes a body, but leaves its long arrays of numbers in the body.
 
-use super::borrowed::{ArrayFiller, BorrowedArray, LongArray};
-use super::decode::{walk, Decoder};
-use super::error::DecodeError;
 use super::Plan;
+use super::borrowed::{ArrayFiller, BorrowedArray, LongArray};
+use super::decode::{Decoder, walk};
+use super::error::DecodeError;
 
 /// Leaves long arrays in the body.
 struct LongArrays {
@@ -51,7 +51,7 @@ impl Plan {
         #[cfg(target_arch = "x86_64")]
         // SAFETY: a prefetch may name any address, and every x86-64 CPU has it.
         unsafe {
-            use std::arch::x86_64::{_mm_prefetch, _MM_HINT_T0};
+            use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
             _mm_prefetch(body.wrapping_add(len.saturating_sub(1)).cast(), _MM_HINT_T0);
         }
         let mut long = LongArrays { min_bytes: min_bytes.max(1), borrowed: Vec::new() };

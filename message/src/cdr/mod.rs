@@ -27,8 +27,8 @@ mod resize;
 mod tests;
 
 pub use access::{
-    BoolVectorFunctions, BufferFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess, StringFunctions,
-    MAX_REASON_BYTES,
+    BoolVectorFunctions, BufferFunctions, MAX_REASON_BYTES, RawSequence, Resize, SequenceAccess, Span, StringAccess,
+    StringFunctions,
 };
 pub use borrowed::{BorrowedArray, ContainerLayout};
 pub use encode::Progress;

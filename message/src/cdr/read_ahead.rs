@@ -7,12 +7,12 @@ use std::ops::Range;
 
 use shoal_shm::ring::Payload;
 
+use super::Plan;
 use super::borrowed::{ArrayFiller, LongArray};
 use super::bulk;
-use super::decode::{walk, Decoder};
+use super::decode::{Decoder, walk};
 use super::error::DecodeError;
 use super::incoming::Incoming;
-use super::Plan;
 
 /// The first array of numbers of at least this size is read ahead. A shorter one is written before a reader wakes up.
 pub const MIN_ARRAY_BYTES: usize = 256 << 10;

@@ -54,9 +54,7 @@ pub enum ErrorKind {
         given: usize,
     },
     /// The value of a parameter is not a literal.
-    #[error(
-        "the value of the parameter is \"{0}\", which is not a literal; a text needs its own single quotes: '{0}'"
-    )]
+    #[error("the value of the parameter is \"{0}\", which is not a literal; a text needs its own single quotes: '{0}'")]
     ParameterValue(String),
     /// There are more values than an expression may have parameters.
     #[error("{0} parameter values given, 100 are allowed")]

@@ -2,7 +2,7 @@
 
 use super::ast::{Comparison, Expression, Literal, Location, Operand, Predicate, Test};
 use super::error::{ErrorKind, FilterError};
-use super::lexer::{tokens, Lexeme, Located};
+use super::lexer::{Lexeme, Located, tokens};
 use crate::path::{FieldPath, PathStep};
 
 /// How deeply parentheses and NOTs may be nested. This limits the use of the stack.
@@ -209,11 +209,7 @@ impl Parser {
         let Lexeme::Integer(index) = *self.peek() else { return Err(self.expected("an index, from 0")) };
         let index = usize::try_from(index).map_err(|_| self.expected("an index, from 0"))?;
         self.advance();
-        if self.take_symbol("]") {
-            Ok(index)
-        } else {
-            Err(self.expected("a closing bracket"))
-        }
+        if self.take_symbol("]") { Ok(index) } else { Err(self.expected("a closing bracket")) }
     }
 }
 

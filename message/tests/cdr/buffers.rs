@@ -3,8 +3,8 @@
 use std::ffi::{c_char, c_void};
 
 use shoal_message::cdr::{
-    BufferFunctions, CompileError, EncodeError, Extent, Field, Kind, Layout, Plan, SequenceAccess, Span, ENCAPSULATION,
-    MAX_REASON_BYTES,
+    BufferFunctions, CompileError, ENCAPSULATION, EncodeError, Extent, Field, Kind, Layout, MAX_REASON_BYTES, Plan,
+    SequenceAccess, Span,
 };
 
 /// A message whose only field is such a sequence.

@@ -1,9 +1,9 @@
 //! Single cases with their bytes, as an introduction to the format.
 
-use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
+use crate::common::cdr::model::{Count, Flavour, Type, Value, layout};
 use crate::common::cdr::object::{self, Object};
 use shoal_message::cdr::{
-    CompileError, DecodeError, EncodeError, Extent, Field, Kind, Layout, Plan, RawSequence, ENCAPSULATION,
+    CompileError, DecodeError, ENCAPSULATION, EncodeError, Extent, Field, Kind, Layout, Plan, RawSequence,
 };
 
 use Count::{Array, One, Sequence};

@@ -1,9 +1,9 @@
 //! Arrays that stay in the body when it is decoded, and arrays that lie in the body before it is encoded.
 
 use super::reference::reference;
-use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
-use crate::common::cdr::object::{encode, size, Object};
-use shoal_message::cdr::{BorrowedArray, ContainerLayout, DecodeError, Plan, RawSequence, ENCAPSULATION};
+use crate::common::cdr::model::{Count, Flavour, Type, Value, layout};
+use crate::common::cdr::object::{Object, encode, size};
+use shoal_message::cdr::{BorrowedArray, ContainerLayout, DecodeError, ENCAPSULATION, Plan, RawSequence};
 
 const MIN_ARRAY_BYTES: usize = 16;
 

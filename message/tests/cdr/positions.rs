@@ -2,8 +2,8 @@
 //! that can move the position in the body.
 
 use super::reference::reference;
-use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
-use crate::common::cdr::object::{encode, Object};
+use crate::common::cdr::model::{Count, Flavour, Type, Value, layout};
+use crate::common::cdr::object::{Object, encode};
 use shoal_message::cdr::{Extent, Field, Kind, Layout, Plan};
 
 const WIDTHS: [usize; 4] = [1, 2, 4, 8];

@@ -5,9 +5,9 @@ use proptest::prelude::*;
 use super::reference::reference;
 use super::strategy::case;
 use crate::common::cdr::containers::REQUESTED;
-use crate::common::cdr::model::{layout, Flavour, Type, Value};
-use crate::common::cdr::object::{decode, encode, size, Object};
-use shoal_message::cdr::{DecodeError, Plan, ENCAPSULATION};
+use crate::common::cdr::model::{Flavour, Type, Value, layout};
+use crate::common::cdr::object::{Object, decode, encode, size};
+use shoal_message::cdr::{DecodeError, ENCAPSULATION, Plan};
 use shoal_test_support::sized;
 
 /// The tests truncate and forge bodies of up to this length at every byte.

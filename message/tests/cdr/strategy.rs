@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use crate::common::cdr::model::{size_and_align, Count, Type, Value};
+use crate::common::cdr::model::{Count, Type, Value, size_and_align};
 
 fn count() -> impl Strategy<Value = Count> {
     prop_oneof![

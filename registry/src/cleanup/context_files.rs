@@ -11,13 +11,13 @@
 
 use crate::graph::entity::SlotId;
 use crate::memory::hazards::HazardScan;
-use crate::memory::shortage::{Shortage, SMALL_FILES};
+use crate::memory::shortage::{SMALL_FILES, Shortage};
 use crate::registry::Registry;
 use shoal_shm::eviction::Offers;
 use shoal_shm::hazard;
 use shoal_shm::offer::EvictableBlock;
 use shoal_shm::ring::ChunkRef;
-use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::sync::{Ordering, fence};
 use shoal_shm::timeline;
 
 /// A segment of up to this many bytes is just unlinked: releasing its pages first is not worth the system calls.

@@ -35,7 +35,7 @@ use crate::liveness::{LivenessLock, LivenessProbe, REAPERS_BYTE};
 use crate::memory::closed_budget::{Budget, Ended, Excess};
 use crate::memory::closed_writers::Lingering;
 use crate::memory::hazards::HazardScan;
-use crate::memory::shortage::{Unread, SMALL_FILES};
+use crate::memory::shortage::{SMALL_FILES, Unread};
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
 use parking_lot::MutexGuard;

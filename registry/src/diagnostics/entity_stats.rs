@@ -5,11 +5,11 @@ use crate::diagnostics::observer::Observer;
 use crate::diagnostics::reader_stats::{AgeSum, Skips};
 use crate::graph::end_state::is_or_was;
 use crate::graph::entity::{Kind, SlotId};
-use crate::graph::snapshot::{parse, Copied, Detail};
-use crate::layout::{seqlock, DetailWords, Gone, Map, SlotState, Word};
+use crate::graph::snapshot::{Copied, Detail, parse};
+use crate::layout::{DetailWords, Gone, Map, SlotState, Word, seqlock};
 use crate::matching::hash::TopicHash;
 use crate::membership::capability::Capability;
-use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::sync::{Ordering, fence};
 
 /// The statistics of a node or endpoint, copied from the record of its slot.
 #[derive(Copy, Clone, Eq, PartialEq, Debug, Default)]

@@ -11,7 +11,7 @@
 use crate::diagnostics::version::Version;
 use crate::graph::snapshot::{Detail, Usage};
 use crate::layout::{
-    ContextState, Header, HotCell, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, PRESENCE,
+    ContextState, FILE, HEADER_LEN, Header, HotCell, Identity, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, Map, PRESENCE,
     REGISTRY_LEN,
 };
 use crate::liveness::LivenessProbe;
@@ -19,7 +19,7 @@ use crate::membership::capability::Capabilities;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::recovery::{self, Survivors};
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{reopen, Access, DirError, DomainDir, OpenError, View};
+use shoal_shm::segment::{Access, DirError, DomainDir, OpenError, View, reopen};
 use shoal_shm::sync::Ordering;
 use std::fs::{File, Metadata};
 use std::io;
@@ -42,7 +42,9 @@ pub enum ObserveError {
         path: PathBuf,
     },
     /// The domain has members, but its files were removed, and this process cannot get them from the members.
-    #[error("nodes run in {path}, but their files were removed or renamed: new nodes do not see them. Start all of them again")]
+    #[error(
+        "nodes run in {path}, but their files were removed or renamed: new nodes do not see them. Start all of them again"
+    )]
     Removed {
         /// The domain directory.
         path: PathBuf,
@@ -177,7 +179,7 @@ impl Observer {
             Err(DirError::Io { source, path, .. } | DirError::NoRoot { source, path })
                 if source.kind() == io::ErrorKind::NotFound =>
             {
-                return Err(ObserveError::Nobody { path })
+                return Err(ObserveError::Nobody { path });
             }
             other => other.map_err(ObserveError::Dir)?,
         };

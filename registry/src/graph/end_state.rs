@@ -11,7 +11,7 @@ use crate::graph::snapshot::Detail;
 use crate::layout::{HotCell, SlotState, Word};
 use crate::memory::hazards::HazardScan;
 use shoal_shm::ending;
-use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::sync::{Ordering, fence};
 
 /// How a stream has ended.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]

@@ -7,10 +7,10 @@
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Detail, Usage};
-use crate::graph::topic_index::{TopicIndex, MAX_LIST};
+use crate::graph::topic_index::{MAX_LIST, TopicIndex};
 use crate::layout::bitmap::{bits, is_marked};
 use crate::layout::{
-    generation_index, seqlock, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, BLOCK,
+    BLOCK, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, generation_index, seqlock,
 };
 use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::FLAG_REMOTE;

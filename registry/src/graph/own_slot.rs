@@ -7,7 +7,7 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::layout::{Dropped, HotCell, Notice, Word};
 use crate::matching::hot_qos::{
-    ArrayUse, Interest, ARRAYS, ASKS_PROGRESS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST,
+    ARRAYS, ASKS_PROGRESS, ArrayUse, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, Interest,
     JOURNALED, KEYED, LIMITED, WAITS,
 };
 use crate::registry::Registry;
@@ -79,7 +79,7 @@ impl<'a> OwnSlot<'a> {
     pub fn set_array_use(self, used: ArrayUse) {
         if self.hot().is_some_and(|hot| hot.qos().array_use() != used) {
             let with_use = |word: u64| Some(word & !(3 << ARRAYS) | (used as u64) << ARRAYS);
-            self.if_owned(|hot| _ = hot.flags().fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_use));
+            self.if_owned(|hot| _ = hot.flags().try_update(Ordering::Relaxed, Ordering::Relaxed, with_use));
         }
     }
 

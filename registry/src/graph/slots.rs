@@ -39,9 +39,9 @@ use crate::error::ClaimError;
 use crate::graph::entity::{Kind, Registration, SlotId};
 use crate::graph::lookup::Graph;
 use crate::layout::{
-    pack_detail, seqlock, DetailWords, SlotState, Word, DETAIL_LEN, HOT_LEN, MAX_NAME, MAX_SLOTS, SLOT_BATCH,
+    DETAIL_LEN, DetailWords, HOT_LEN, MAX_NAME, MAX_SLOTS, SLOT_BATCH, SlotState, Word, pack_detail, seqlock,
 };
-use crate::matching::hash::{match_key, TopicHash};
+use crate::matching::hash::{TopicHash, match_key};
 use crate::matching::hot_qos::HotQos;
 use crate::matching::peer_search::Search;
 use crate::memory::closed_budget::{Budget, Ended, MIN_CONTEXTS};

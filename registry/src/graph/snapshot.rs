@@ -4,9 +4,9 @@
 //! Each copy is read under the slot's directory word, which acts as a seqlock. So a copy never mixes the data of two
 //! entities that used the same slot.
 
-use crate::graph::entity::{gid, Kind, SlotId};
+use crate::graph::entity::{Kind, SlotId, gid};
 use crate::graph::identity::{Gid, TypeHash};
-use crate::layout::{seqlock, ContextState, DetailWords, Map, SlotState, Word};
+use crate::layout::{ContextState, DetailWords, Map, SlotState, Word, seqlock};
 use crate::matching::hot_qos::{FLAG_PASSIVE, FLAG_REMOTE};
 use crate::matching::qos::Qos;
 use shoal_shm::sync::Ordering;

@@ -22,7 +22,7 @@
 //!
 //! The index takes 48 KiB, and 4 bytes for each node and endpoint: 304 KiB in a process that locks its memory.
 
-use crate::layout::{generation_index, Map, Word, GENERATIONS, MAX_SLOTS};
+use crate::layout::{GENERATIONS, MAX_SLOTS, Map, Word, generation_index};
 use parking_lot::Mutex;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
@@ -183,11 +183,11 @@ impl Lists {
 mod models {
     use super::*;
     use crate::graph::entity::Kind;
-    use crate::layout::{seqlock, SlotState};
+    use crate::layout::{SlotState, seqlock};
     use crate::matching::hash::TopicHash;
     use crate::wakeup::handshake::increment_generation;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc, Mutex};
+    use shoal_shm::sync::{Arc, Mutex, thread};
 
     const MISSED: &str = "an endpoint has joined, and the search misses it";
     const UNSEEN: &str = "an endpoint is gone, and its last store is not seen";

@@ -3,7 +3,7 @@
 //! The memory orders serve the bitmap of leavers. A leaving context sets its bit before it frees its slots. So a writer
 //! that finds the slots gone also finds the bit, and still checks that context's hazards.
 
-use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, Ordering, fence};
 
 pub(crate) fn bit_of(words: &[AtomicU64], ctx: usize) -> Option<(&AtomicU64, u64)> {
     words.get(ctx / 64).map(|word| (word, 1 << (ctx % 64)))
@@ -89,10 +89,10 @@ pub(crate) fn bits(mut word: u64, i: usize) -> impl Iterator<Item = u16> {
 mod models {
     use super::*;
     use crate::graph::entity::Kind;
-    use crate::layout::{seqlock, SlotState, Word};
+    use crate::layout::{SlotState, Word, seqlock};
     use crate::matching::hash::TopicHash;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc};
+    use shoal_shm::sync::{Arc, thread};
 
     /// A context with a reader leaves, while a writer checks for its readers.
     fn leaver_and_writer(fence: fn()) {

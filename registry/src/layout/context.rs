@@ -26,10 +26,10 @@
 
 use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};
-use crate::diagnostics::version::{distribution_of_word, own_distribution_word, Version};
+use crate::diagnostics::version::{Version, distribution_of_word, own_distribution_word};
 use crate::membership::capability::{Capabilities, Capability};
-use shoal_shm::doorbell::{Doorbells, DOORBELLS};
-use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
+use shoal_shm::doorbell::{DOORBELLS, Doorbells};
+use shoal_shm::sync::{AtomicU64, EXHAUSTIVE, Ordering, fence, halves};
 use shoal_shm::turn::{ReportCell, TurnCell};
 
 const WORDS: usize = CONTEXT_LEN / 8;
@@ -278,7 +278,7 @@ impl<'a> ContextEntry<'a> {
 mod models {
     use super::*;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc};
+    use shoal_shm::sync::{Arc, thread};
 
     const OLD: &str = "/a/a/a/a/a";
     const NEW: &str = "/b/b/b/b/b";

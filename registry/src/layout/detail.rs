@@ -25,7 +25,7 @@
 use crate::graph::entity::{Registration, SlotId};
 use crate::graph::identity::TypeHash;
 use crate::matching::hot_qos::{FLAG_LENIENT, FLAG_REMOTE};
-use crate::matching::qos::{from_words, to_words, Qos, QOS_WORDS};
+use crate::matching::qos::{QOS_WORDS, Qos, from_words, to_words};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
 /// How many words of a detail slot are copied.
@@ -133,8 +133,8 @@ pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
     }
     w[NODE] = r.node.map_or(0, SlotId::word);
     w[HASH] = u64::from(r.type_hash.version);
-    for (word, bytes) in w[HASH + 1..QOS].iter_mut().zip(r.type_hash.value.chunks_exact(8)) {
-        *word = bytes.iter().rev().fold(0, |acc, &b| acc << 8 | u64::from(b));
+    for (word, bytes) in w[HASH + 1..QOS].iter_mut().zip(r.type_hash.value.as_chunks().0) {
+        *word = u64::from_le_bytes(*bytes);
     }
     w[QOS..FLAGS].copy_from_slice(&to_words(&r.qos));
     w[FLAGS] = r.flags;

@@ -113,10 +113,10 @@ impl Dropped<'_> {
 mod models {
     use super::*;
     use crate::graph::entity::Kind;
-    use crate::layout::{seqlock, SlotState, Word};
+    use crate::layout::{SlotState, Word, seqlock};
     use crate::matching::hash::TopicHash;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc};
+    use shoal_shm::sync::{Arc, thread};
 
     const WRITER: SlotId = SlotId { index: 3, incarnation: 0 };
 

@@ -178,7 +178,7 @@ impl<'a> Header<'a> {
 mod models {
     use super::*;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc, Witness};
+    use shoal_shm::sync::{Arc, Witness, thread};
 
     struct Page {
         words: Vec<AtomicU64>,

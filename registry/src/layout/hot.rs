@@ -23,7 +23,7 @@
 
 use super::sizes::HOT_LEN;
 use crate::diagnostics::reader_stats::TakeCounts;
-use crate::matching::hot_qos::{HotQos, FINISHED};
+use crate::matching::hot_qos::{FINISHED, HotQos};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -245,7 +245,7 @@ mod models {
     use super::*;
     use shoal_shm::doorbell::Doorbell;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc, AtomicU32};
+    use shoal_shm::sync::{Arc, AtomicU32, thread};
 
     /// A publisher asserts its liveliness, and rings a subscription that waits for this.
     fn first_assertion(ring: fn(&Doorbell<'_>) -> bool) {

@@ -5,7 +5,7 @@ use super::detail::LAST_SENT;
 use super::hot::HotCell;
 use super::record::Record;
 use super::seqlock;
-use super::sizes::{Table, DETAILS, DIRECTORY, HOT, MAX_SLOTS};
+use super::sizes::{DETAILS, DIRECTORY, HOT, MAX_SLOTS, Table};
 use crate::graph::entity::SlotId;
 use shoal_shm::sync::AtomicU64;
 use std::marker::PhantomData;

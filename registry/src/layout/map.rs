@@ -3,15 +3,15 @@
 
 use super::context::ContextEntry;
 use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT, LOSS_CAUSES, SKIPS};
-use super::dropped::{Dropped, DROPPED};
+use super::dropped::{DROPPED, Dropped};
 use super::header::Header;
 use super::hot::HotCell;
 use super::known::SlotWords;
 use super::record::Record;
 use super::seqlock;
 use super::sizes::{
-    file_len, Table, BLOCK, BUCKETS, BUCKETS_AT, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY, GENERATIONS,
-    HEADER_LEN, HOT, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH,
+    BLOCK, BUCKETS, BUCKETS_AT, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY, GENERATIONS, HEADER_LEN, HOT,
+    MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH, Table, file_len,
 };
 use super::word::Word;
 use crate::graph::entity::{Kind, Side};
@@ -19,14 +19,14 @@ use crate::matching::hash::TopicHash;
 use crate::membership::capability::Capabilities;
 use shoal_shm::ending;
 use shoal_shm::ring::RingDesc;
-use shoal_shm::segment::{has_lost_pages, CreateError, Segment, View};
+use shoal_shm::segment::{CreateError, Segment, View, has_lost_pages};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::timeline::Timeline;
 use shoal_shm::turn::TurnCell;
-use shoal_shm::wait::{register_doorbells, RegisteredDoorbells};
+use shoal_shm::wait::{RegisteredDoorbells, register_doorbells};
 use std::ptr::NonNull;
-use std::sync::atomic::AtomicUsize;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 /// The mapping of the registry file. Opening it checks that the file contains the first batch of slots. The header says
 /// how many more slots there are. If a damaged header counts slots that the file does not have, a search for those

@@ -31,12 +31,12 @@ mod sys;
 mod word;
 
 pub(crate) use context::{ContextEntry, ContextState};
-pub(crate) use detail::{pack_detail, DetailWords, MAX_NAME, READ_AHEAD_REQUEST, TRANSFERS};
+pub(crate) use detail::{DetailWords, MAX_NAME, READ_AHEAD_REQUEST, TRANSFERS, pack_detail};
 pub use dropped::{Dropped, Notice};
 pub(crate) use header::{Header, Identity};
 pub use hot::HotCell;
 pub use known::{KnownCell, KnownSlot, SlotWords};
-pub(crate) use map::{generation_index, Map};
+pub(crate) use map::{Map, generation_index};
 pub use record::{Gone, Record};
 pub(crate) use sizes::{
     BLOCK, CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, GENERATIONS, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK,

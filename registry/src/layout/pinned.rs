@@ -5,11 +5,11 @@ use super::sizes::{BUCKETS_AT, CONTEXTS, COUNTERS_AT, DETAILS, DIRECTORY, HOT};
 use super::*;
 use crate::graph::identity::TypeHash;
 use crate::matching::hot_qos::{
-    HotQos, ARRAYS, ASKS_PROGRESS, BOUNDED, COPY, DAYS, FINISHED, INTEREST, JOURNALED, REMOTE, WAITS,
+    ARRAYS, ASKS_PROGRESS, BOUNDED, COPY, DAYS, FINISHED, HotQos, INTEREST, JOURNALED, REMOTE, WAITS,
 };
 use crate::matching::qos::{Durability, History, Liveliness, Qos, Reliability};
 use crate::membership::capability::{Capabilities, Capability};
-use crate::{gid, Interest, Kind, Registration, SlotId, TakeCounts, TopicHash, FLAG_REMOTE};
+use crate::{FLAG_REMOTE, Interest, Kind, Registration, SlotId, TakeCounts, TopicHash, gid};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::segment::{Access, DomainDir, Segment};
 use shoal_shm::sync::{AtomicU64, Ordering};

@@ -7,7 +7,7 @@
 //! slot, the word stays CLAIMED, and readers skip it.
 
 use super::word::{SlotState, Word};
-use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, Ordering, fence};
 
 /// How often a state change is tried again when another thread of the owner changes the same slot.
 const MAX_TRIES: usize = 64;

@@ -47,8 +47,9 @@ pub(crate) const CONTEXT_BATCH: usize = MAX_CONTEXTS / BLOCKS;
 const BLOCK_LEN: usize = DETAILS.at + BLOCK * DETAIL_LEN;
 pub(crate) const REGISTRY_LEN: usize = BLOCKS_AT + BLOCKS * BLOCK_LEN;
 
-const _: () = assert!(BLOCKS_AT % 4096 == 0 && BLOCK_LEN % 4096 == 0);
-const _: () = assert!(BLOCK % SLOT_BATCH == 0 && MAX_SLOTS % BLOCK == 0 && MAX_CONTEXTS % BLOCKS == 0);
+const _: () = assert!(BLOCKS_AT.is_multiple_of(4096) && BLOCK_LEN.is_multiple_of(4096));
+const _: () =
+    assert!(BLOCK.is_multiple_of(SLOT_BATCH) && MAX_SLOTS.is_multiple_of(BLOCK) && MAX_CONTEXTS.is_multiple_of(BLOCKS));
 
 /// A table that is spread over the blocks: each block contains a part of it.
 pub(crate) struct Table {

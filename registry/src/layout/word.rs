@@ -13,7 +13,7 @@
 //!    that the word has changed.
 
 use crate::graph::entity::Kind;
-use crate::matching::hash::{TopicHash, HASH_MASK};
+use crate::matching::hash::{HASH_MASK, TopicHash};
 
 /// The state of a slot in the registry.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]

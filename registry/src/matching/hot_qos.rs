@@ -1,7 +1,7 @@
 //! The QoS word of a hot cell: an endpoint's QoS profile packed into one word, together with flags that the endpoint
 //! sets for its peers. The endpoint's detail slot has the whole profile.
 
-use crate::matching::qos::{pick, Durability, History, Liveliness, Qos, Reliability};
+use crate::matching::qos::{Durability, History, Liveliness, Qos, Reliability, pick};
 
 /// The lowest bit of the endpoint's [`Interest`] in the packed word.
 pub(crate) const INTEREST: u32 = 12;
@@ -152,11 +152,7 @@ impl HotQos {
 
     /// Whether samples may be dropped. An unknown value counts as best effort.
     pub fn reliability(self) -> Reliability {
-        if self.0 & 3 == Reliability::Reliable as u64 {
-            Reliability::Reliable
-        } else {
-            Reliability::BestEffort
-        }
+        if self.0 & 3 == Reliability::Reliable as u64 { Reliability::Reliable } else { Reliability::BestEffort }
     }
 
     /// Whether late readers get earlier samples. An unknown value counts as volatile.

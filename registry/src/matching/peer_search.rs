@@ -8,12 +8,12 @@
 //! with newer samples, as after restarts of one publisher. Their samples may make the older ones unnecessary.
 
 use crate::graph::entity::{Kind, SlotId};
-use crate::graph::lookup::{count_words, Found, Graph};
+use crate::graph::lookup::{Found, Graph, count_words};
 use crate::layout::{HotCell, SlotState, Word};
 use crate::matching::hash::TopicHash;
 use crate::matching::qos::Qos;
 use crate::memory::followers::Followers;
-use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, Ordering, fence};
 use shoal_shm::unread;
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -21,7 +21,7 @@
 use crate::diagnostics::observer::ObserveError;
 use crate::error::JoinError;
 use crate::layout::{
-    random_u64, Header, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, PRESENCE, REGISTRY_LEN,
+    FILE, HEADER_LEN, Header, Identity, LAYOUT_VERSION, LOCK, Map, PRESENCE, REGISTRY_LEN, random_u64,
 };
 use crate::membership::file_holders;
 use crate::removed_files::beacon::{self, Beacon};
@@ -239,10 +239,11 @@ pub(crate) fn leave(dir: &DomainDir, lock: &LockFile, beacon: &Beacon) {
     }
     // The last survivor cleans up under a new lock file, as a newcomer would.
     lock.unlock(PRESENCE);
-    if !has_others && !lock.is_held_by_another(PRESENCE).unwrap_or(true) {
-        if let Ok(named) = LockFile::open(dir, LOCK) {
-            unlock_and_clean_up(dir, &named, false);
-        }
+    if !has_others
+        && !lock.is_held_by_another(PRESENCE).unwrap_or(true)
+        && let Ok(named) = LockFile::open(dir, LOCK)
+    {
+        unlock_and_clean_up(dir, &named, false);
     }
 }
 
@@ -305,7 +306,7 @@ impl AbandonedDomain {
             Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. })
                 if source.kind() == io::ErrorKind::NotFound =>
             {
-                return Ok(None)
+                return Ok(None);
             }
             other => other.map_err(ObserveError::Dir)?,
         };

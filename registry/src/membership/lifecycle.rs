@@ -1,11 +1,11 @@
 //! A context joins its domain, sweeps it for dead contexts, and leaves.
 
 use crate::cleanup::context_files::ContextFiles;
-use crate::cleanup::reap::{reaped, Reaper};
+use crate::cleanup::reap::{Reaper, reaped};
 use crate::error::JoinError;
 use crate::graph::entity::{Registration, Side};
 use crate::graph::slots::Slots;
-use crate::layout::{ContextState, SlotState, CONTEXT_BATCH, MAX_CONTEXTS, MAX_NAME};
+use crate::layout::{CONTEXT_BATCH, ContextState, MAX_CONTEXTS, MAX_NAME, SlotState};
 use crate::membership::clock::use_host_clock;
 use crate::membership::domain_files::{self, Arrival, JoinOptions};
 use crate::memory::hazards::HazardScan;
@@ -235,7 +235,7 @@ impl Drop for Registry {
 mod tests {
     use super::*;
     use crate::error::ClaimError;
-    use crate::layout::{bitmap, MAX_SLOTS};
+    use crate::layout::{MAX_SLOTS, bitmap};
     use shoal_shm::segment::Access;
     use shoal_test_support::TempDir;
 

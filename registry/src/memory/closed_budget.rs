@@ -11,7 +11,7 @@
 
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;
-use crate::layout::{SlotState, MAX_CONTEXTS};
+use crate::layout::{MAX_CONTEXTS, SlotState};
 use crate::memory::shortage::SMALL_FILES;
 use shoal_shm::segment::DomainDir;
 use std::cmp::Reverse;

@@ -14,9 +14,9 @@ use crate::matching::peer_search::{Search, Timing};
 use crate::matching::qos::qos_compatible;
 use crate::membership::capability::Capability;
 use crate::memory::followers::Followers;
-use crate::memory::retention::{retention, ReaderFacts, SampleKind, WriterFacts};
+use crate::memory::retention::{ReaderFacts, SampleKind, WriterFacts, retention};
 use crate::wakeup::waker::Waker;
-use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, Ordering, fence};
 use shoal_shm::{crash_point, ring, unread};
 use std::cell::LazyCell;
 

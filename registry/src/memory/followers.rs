@@ -17,7 +17,7 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::identity::TypeHash;
 use crate::graph::lookup::{Found, Graph};
-use crate::matching::hash::{match_key, TopicHash};
+use crate::matching::hash::{TopicHash, match_key};
 use shoal_shm::unread;
 
 /// How the names of a follower's slots begin. It is not a valid ROS name, so no real topic has it.

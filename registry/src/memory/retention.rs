@@ -5,7 +5,7 @@
 //! them as lost. A sample has no rank if no reader would ever get it. Start at [`retention`].
 
 use crate::matching::hot_qos::{HotQos, Interest};
-use crate::matching::qos::{History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
+use crate::matching::qos::{History, KEEP_ALL_DEPTH, Reliability, SERVICE_DEPTH};
 
 /// How firmly a sample is kept. When memory is short, the samples of the lowest rank go first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]

@@ -5,8 +5,8 @@
 //! one more message.
 
 use crate::graph::entity::{Kind, SlotId};
-use crate::layout::bitmap;
 use crate::layout::MAX_CONTEXTS;
+use crate::layout::bitmap;
 use crate::liveness::{LivenessProbe, REAPERS_BYTE};
 use crate::matching::hot_qos::LIMITED;
 use crate::matching::qos::{History, Reliability};

@@ -11,7 +11,7 @@ use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
 use crate::removed_files::recovery::KEEPER;
 use shoal_shm::background;
-use shoal_shm::segment::{receive_files, reopen, send_files, Access};
+use shoal_shm::segment::{Access, receive_files, reopen, send_files};
 use std::fs::File;
 use std::io;
 use std::os::fd::AsFd;

@@ -5,12 +5,12 @@
 //! through `/proc`. That helps only while the domain's directory exists, because no process can create a file in a
 //! removed directory. A member's *beacon* is a lock outside that directory, so it shows that survivors exist.
 
-use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LOCK, PRESENCE, REGISTRY_LEN};
+use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN};
 use crate::removed_files::beacon;
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{receive_files, send_files, DomainDir, Segment};
+use shoal_shm::segment::{DomainDir, Segment, receive_files, send_files};
 use std::collections::BTreeSet;
-use std::fs::{read_dir, read_link, File, Metadata, OpenOptions};
+use std::fs::{File, Metadata, OpenOptions, read_dir, read_link};
 use std::io::ErrorKind;
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};

@@ -32,9 +32,11 @@ impl Removal {
                  them, unless they run on an older rmw_shoal or cannot reach a running node. {ADVICE}"
             ),
             Removal::CutOff => REMOVED.to_owned(),
-            Removal::Hidden => "the folder of this domain was renamed, or hidden by a mount, while its nodes run. Nodes \
+            Removal::Hidden => {
+                "the folder of this domain was renamed, or hidden by a mount, while its nodes run. Nodes \
                                 that start from now on do not see them: start all of them again"
-                .to_owned(),
+                    .to_owned()
+            }
             Removal::SecondDomain => format!(
                 "nodes still run in this domain whose files were removed, renamed or hidden by a mount, so this process \
                  is in a second domain and does not see them: start those nodes again. {ADVICE}"

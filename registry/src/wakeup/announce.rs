@@ -11,14 +11,14 @@
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
-use crate::layout::{bitmap, generation_index, HotCell, SlotState, Word};
+use crate::layout::{HotCell, SlotState, Word, bitmap, generation_index};
 use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::Interest;
 use crate::matching::peer_search::Search;
 use crate::matching::qos::qos_compatible;
 use crate::registry::Registry;
 use crate::wakeup::handshake::increment_generation;
-use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, Ordering, fence};
 use std::sync::Arc;
 
 /// Announces changes of slots, and wakes the contexts that asked for them.
@@ -95,10 +95,10 @@ impl<'a> Announcer<'a> {
                 (true, true) if self.is_compatible(own, hot, peer.slot, peer.hot, peer_kind) => Interest::MATCHED,
                 (true, true) => Interest::INCOMPATIBLE_QOS,
             };
-            if interest.meets(change) {
-                if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
-                    doorbell.wake_after_fence();
-                }
+            if interest.meets(change)
+                && let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0)
+            {
+                doorbell.wake_after_fence();
             }
         });
     }
@@ -113,10 +113,10 @@ impl<'a> Announcer<'a> {
         // read; pairs with the fence in `want`.
         fence(Ordering::SeqCst);
         self.graph.for_each_matching(peer_kind, word.topic(), hot.match_key(), &mut |peer| {
-            if peer.hot.qos().interest().meets(Interest::MATCHED) {
-                if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
-                    doorbell.wake_after_fence();
-                }
+            if peer.hot.qos().interest().meets(Interest::MATCHED)
+                && let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0)
+            {
+                doorbell.wake_after_fence();
             }
         });
     }

@@ -5,7 +5,7 @@
 //! the two fences comes first. So either the first process sees the new generation, or the second process sees the
 //! request and wakes the first process.
 
-use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, Ordering, fence};
 
 /// The fences and memory orders of the protocol. A loom model overrides one of them with a weaker one, to show that it
 /// is needed.
@@ -65,7 +65,7 @@ fn increment_generation_with<S: Strength>(generation: &AtomicU64) -> u64 {
 mod models {
     use super::*;
     use shoal_shm::model;
-    use shoal_shm::sync::{thread, Arc};
+    use shoal_shm::sync::{Arc, thread};
 
     const UNCHANGED: &str = "a generation without its change";
     const MISSED: &str = "the change is neither seen nor notified";

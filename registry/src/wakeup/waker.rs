@@ -3,7 +3,7 @@
 
 use crate::graph::lookup::Graph;
 use crate::layout::HotCell;
-use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::sync::{Ordering, fence};
 
 /// Wakes peers. The caller stores its work before it gets a `Waker`, and getting one executes a `fence(SeqCst)`. So a
 /// peer that is going to sleep finds the work, or the caller finds the peer asleep and wakes it.

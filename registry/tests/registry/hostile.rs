@@ -3,7 +3,7 @@
 use crate::common::*;
 use shoal_registry::*;
 use shoal_shm::segment::DirError;
-use shoal_test_support::{may, sized, Right, Rng};
+use shoal_test_support::{Right, Rng, may, sized};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! When a peer comes or goes, exactly those endpoints are woken that it concerns.
 
-use crate::common::{watchdog, Root};
+use crate::common::{Root, watchdog};
 use shoal_registry::{Interest, Kind, Qos, Registration, Registry, Reliability, SlotId, TypeHash};
 use shoal_shm::doorbell::DoorbellId;
 

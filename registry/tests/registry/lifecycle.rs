@@ -164,7 +164,7 @@ fn the_last_one_out_removes_the_directory() {
 
 #[test]
 fn leftovers_of_any_version_are_wiped_by_the_first_one_in() {
-    use std::fs::{create_dir_all, read, set_permissions, write, Permissions};
+    use std::fs::{Permissions, create_dir_all, read, set_permissions, write};
     use std::os::unix::fs::PermissionsExt;
     let root = Root::new();
     let a = root.join();

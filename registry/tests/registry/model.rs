@@ -5,8 +5,8 @@ use proptest::prelude::*;
 use shoal_registry::*;
 use shoal_test_support::sized;
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering::SeqCst;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
 
 const TOPICS: [&str; 3] = ["/a", "/b", "/c"];
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Publisher, Kind::Subscription, Kind::Service, Kind::Client];

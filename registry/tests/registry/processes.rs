@@ -4,7 +4,7 @@ use crate::common::*;
 use crate::roles::*;
 use shoal_registry::*;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_test_support::{may, mount, privileged, rounds, sized, through, Process, Right, Rng};
+use shoal_test_support::{Process, Right, Rng, may, mount, privileged, rounds, sized, through};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::Ordering::SeqCst;

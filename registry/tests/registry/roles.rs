@@ -4,7 +4,7 @@ use crate::common::*;
 use shoal_registry::*;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{DomainDir, Segment};
-use shoal_test_support::{listen, parameter, role, say, Process, Rng};
+use shoal_test_support::{Process, Rng, listen, parameter, role, say};
 use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use shoal_registry::{ClaimError, Gid, JoinOptions, Kind, Qos, Registration, Registry, SlotId, Unread, COUNTER_COUNT};
+use shoal_registry::{COUNTER_COUNT, ClaimError, Gid, JoinOptions, Kind, Qos, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::futex::Deadline;
 use shoal_shm::segment::{DomainDir, Space};
@@ -24,10 +24,10 @@ use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{ReclaimState, Reclaimer};
-use crate::domain::neighbours::{localhost, other_shm, Advertisement};
+use crate::domain::neighbours::{Advertisement, localhost, other_shm};
 use crate::domain::notes;
 use crate::domain::place::{
-    domain_name, domain_of_journals, is_chosen_mount_point, private_prefix, Discovery, DomainLocation,
+    Discovery, DomainLocation, domain_name, domain_of_journals, is_chosen_mount_point, private_prefix,
 };
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;

@@ -6,10 +6,10 @@
 //! note. If both ends do this, at least one finds the other's note, and `shoal why` finds both. Endpoints that match
 //! write nothing.
 
-use shoal_message::{describe_differences, TypeHash, TypeModel};
+use shoal_message::{TypeHash, TypeModel, describe_differences};
 use shoal_registry::{
-    qos_compatible, set_distribution, Detail, History, HotCell, Kind, Qos, Registry, Reliability, SlotId, SlotState,
-    TopicHash, FLAG_REMOTE, KEEP_ALL_DEPTH,
+    Detail, FLAG_REMOTE, History, HotCell, KEEP_ALL_DEPTH, Kind, Qos, Registry, Reliability, SlotId, SlotState,
+    TopicHash, qos_compatible, set_distribution,
 };
 use shoal_shm::lock::ForkSafe;
 use shoal_shm::segment::DomainDir;
@@ -94,10 +94,12 @@ pub(crate) fn warn_of_mismatch(registry: &Registry, own: SlotId, peers: Kind, ch
                 && !are_both_remote(registry, own, peer.hot)
                 && registry.context_alive(peer.hot.owner().0, peer.hot.ctx_id())
         };
-        if warning.is_none() && !is_match && is_relevant() {
-            if let (Some(own), Some(peer)) = (registry.graph().detail(own), registry.graph().detail(peer.slot)) {
-                warning = mismatch(registry, &own, &peer);
-            }
+        if warning.is_none()
+            && !is_match
+            && is_relevant()
+            && let (Some(own), Some(peer)) = (registry.graph().detail(own), registry.graph().detail(peer.slot))
+        {
+            warning = mismatch(registry, &own, &peer);
         }
     });
     let Some(warning) = warning else { return false };

@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::io::Read;
 
-use shoal_registry::{gid, Gid, Kind, Registry, SlotId};
+use shoal_registry::{Gid, Kind, Registry, SlotId, gid};
 use shoal_shm::segment::DomainDir;
 
 use crate::values::options::Demand;
@@ -45,7 +45,7 @@ pub(crate) fn read_demands(dir: &DomainDir) -> HashMap<Gid, Demand> {
 pub(crate) fn write_demand(registry: &Registry, slot: SlotId, demand: Option<&Demand>) {
     let Some(hot) = registry.graph().hot(slot.index) else { return };
     let file = file(registry.context_id(), &format!("{DEMAND}{}", hot.owner().1));
-    let bytes = demand.and_then(|demand| postcard::to_extend(demand, Vec::new()).ok());
+    let bytes = demand.and_then(|demand| postcard::to_vec(demand).ok());
     if bytes.is_none_or(|bytes| registry.dir().replace(&file, &bytes).is_err()) {
         // Remove the old note. Its outdated filter would make bridges drop samples that the subscription wants now.
         let _ = registry.dir().unlink(&file);

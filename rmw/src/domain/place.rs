@@ -142,8 +142,11 @@ mod tests {
 
     #[test]
     fn an_empty_shoal_dir_is_none() {
-        shoal_test_support::isolated(|| {
-            std::env::set_var("SHOAL_DIR", "");
+        let with_empty_dir = |mut command: std::process::Command| {
+            command.env("SHOAL_DIR", "");
+            command
+        };
+        shoal_test_support::isolated_with(with_empty_dir, || {
             assert!(is_default_root(&DomainLocation::from_environment().expect("no group is set").root));
         });
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId, SlotState};
+use shoal_registry::{Gid, Kind, Qos, Registry, SlotId, SlotState, gid};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicBool, Ordering};
 
@@ -11,8 +11,8 @@ use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::Context;
-use crate::domain::matching::{requested_is_met, warn_of_mismatch, Channel};
-use crate::entities::endpoint::{register, unread_per_peer, EndpointSpec};
+use crate::domain::matching::{Channel, requested_is_met, warn_of_mismatch};
+use crate::entities::endpoint::{EndpointSpec, register, unread_per_peer};
 use crate::entities::node::Node;
 use crate::reading::response_reader::{Inbox, ResponseReader};
 use crate::values::error::Result;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{match_key, History, Kind, Qos, Registration, SlotId, TopicHash, SERVICE_DEPTH};
+use shoal_registry::{History, Kind, Qos, Registration, SERVICE_DEPTH, SlotId, TopicHash, match_key};
 
 use crate::domain::matching::Channel;
 use crate::entities::node::Node;

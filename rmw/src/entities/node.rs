@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use shoal_registry::{JoinOptions, Registration, Registry, SlotId, FLAG_PASSIVE, FLAG_REMOTE};
+use shoal_registry::{FLAG_PASSIVE, FLAG_REMOTE, JoinOptions, Registration, Registry, SlotId};
 
 use crate::domain::context::Context;
-use crate::domain::matching::{remote_flags, FLAG_FORWARDED};
+use crate::domain::matching::{FLAG_FORWARDED, remote_flags};
 use crate::domain::neighbours::localhost::FLAG_LOCALHOST;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};

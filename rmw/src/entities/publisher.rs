@@ -5,11 +5,11 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 
 use shoal_message::KeyFields;
-use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos, Reliability};
+use shoal_registry::{ArrayUse, Durability, Gid, Kind, Qos, Reliability, gid};
 
 use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::ContextPublisher;
-use crate::entities::endpoint::{register, EndpointSpec};
+use crate::entities::endpoint::{EndpointSpec, register};
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, EventCallbacks, Events};
 use crate::entities::node::Node;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId};
+use shoal_registry::{Gid, Kind, Qos, Registry, SlotId, gid};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 
@@ -12,10 +12,10 @@ use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::Context;
 use crate::domain::matching::warn_of_mismatch;
-use crate::entities::endpoint::{register, unread_per_peer, EndpointSpec};
+use crate::entities::endpoint::{EndpointSpec, register, unread_per_peer};
 use crate::entities::node::Node;
-use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::setup::ReaderSetup;
 use crate::values::error::Result;
 use crate::values::messages::{Outgoing, ServiceInfo, Sink, TypeInfo};
 use crate::values::options::Start;

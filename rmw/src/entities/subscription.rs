@@ -3,22 +3,22 @@
 use std::sync::Arc;
 
 use shoal_message::filter::SampleFilter;
-use shoal_registry::{gid, ArrayUse, Gid, Kind, Qos, Registry, Reliability, FLAG_PASSIVE};
+use shoal_registry::{ArrayUse, FLAG_PASSIVE, Gid, Kind, Qos, Registry, Reliability, gid};
 use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::context::Context;
 use crate::domain::matching::FLAG_IGNORE_LOCAL;
-use crate::entities::endpoint::{register_as, EndpointSpec};
+use crate::entities::endpoint::{EndpointSpec, register_as};
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, EventCallbacks, Events};
 use crate::entities::node::Node;
+use crate::reading::data_reader::DataReader;
 use crate::reading::data_reader::callbacks::BackgroundFilter;
 use crate::reading::data_reader::fate::Fates;
 use crate::reading::data_reader::setup::{ReaderSetup, TapScope};
 use crate::reading::data_reader::take::Taken;
-use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
 use crate::values::error::{Error, Result};
 use crate::values::messages::{BufferSink, Loanable, MessageInfo, SharedBytes, Sink, TypeInfo};

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-use crate::journal::format::{Header, RecordHead, Unusable, ALIGNMENT, HEAD_BYTES, MAX_HEADER_BYTES};
+use crate::journal::format::{ALIGNMENT, HEAD_BYTES, Header, MAX_HEADER_BYTES, RecordHead, Unusable};
 
 /// How many bytes are read at once, unless a record is longer.
 const READ_AHEAD: usize = 64 << 10;
@@ -56,11 +56,11 @@ impl FileReader {
         while self.has_length(at + HEAD_BYTES as u64)? {
             let journal = self.header.journal;
             let head = self.bytes(at, HEAD_BYTES)?.and_then(|bytes| RecordHead::parse(bytes, journal, at));
-            if let Some(head) = head {
-                if self.has_length(at + HEAD_BYTES as u64 + u64::from(head.size))? {
-                    self.next = head.next(at);
-                    return Ok(Some(Record { head, at }));
-                }
+            if let Some(head) = head
+                && self.has_length(at + HEAD_BYTES as u64 + u64::from(head.size))?
+            {
+                self.next = head.next(at);
+                return Ok(Some(Record { head, at }));
             }
             at += ALIGNMENT;
         }

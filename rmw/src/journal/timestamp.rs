@@ -34,11 +34,7 @@ impl Timestamp {
     /// mapped to its seconds since 1970, read as nanoseconds. That keeps such moments in order, and puts them about two
     /// seconds after boot, before any program runs.
     pub(crate) fn sent_at(self) -> u64 {
-        if self.is_of_this_boot() {
-            self.mono
-        } else {
-            u64::try_from(self.wall / 1_000_000_000).unwrap_or(0).max(1)
-        }
+        if self.is_of_this_boot() { self.mono } else { u64::try_from(self.wall / 1_000_000_000).unwrap_or(0).max(1) }
     }
 
     fn is_of_this_boot(self) -> bool {

@@ -13,7 +13,7 @@ use shoal_shm::lock::LockFile;
 
 use crate::journal::cleanup::{self, Outdated};
 use crate::journal::folder::{FileId, Folder};
-use crate::journal::format::{Header, RecordHead, TopicInfo, ALIGNMENT, HEAD_BYTES};
+use crate::journal::format::{ALIGNMENT, HEAD_BYTES, Header, RecordHead, TopicInfo};
 use crate::journal::timestamp::Timestamp;
 use crate::values::options::JournalOptions;
 
@@ -167,13 +167,13 @@ impl Writer {
             if self.old_bytes + self.current.end <= max_bytes && (age == 0 || newer.age() <= age) {
                 return;
             }
-            if let Err(error) = self.folder.dir.unlink(&oldest.file_id.name) {
-                if error.kind() != io::ErrorKind::NotFound {
-                    log::warn!(
-                        "cannot remove the old journal file {}: {error}",
-                        self.folder.path_of(&oldest.file_id).display()
-                    );
-                }
+            if let Err(error) = self.folder.dir.unlink(&oldest.file_id.name)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                log::warn!(
+                    "cannot remove the old journal file {}: {error}",
+                    self.folder.path_of(&oldest.file_id).display()
+                );
             }
             self.old_bytes -= oldest.bytes;
             self.old.pop_front();

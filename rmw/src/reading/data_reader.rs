@@ -46,7 +46,7 @@ use shoal_shm::unread;
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::EndpointLock;
 use crate::domain::losses::Losses;
-use crate::domain::matching::{is_lossless, Channel};
+use crate::domain::matching::{Channel, is_lossless};
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
 use crate::reading::loan::Holder;
@@ -58,7 +58,7 @@ use fate::Fates;
 use samples::ReadResult;
 use setup::{ReaderSetup, UnreadSamples};
 use sources::{Overflow, Sources};
-use state::{invalid, ReaderState, TakeMode};
+use state::{ReaderState, TakeMode, invalid};
 use take::{Location, SampleQueue, Taken};
 use work::Work;
 

@@ -10,7 +10,7 @@ use shoal_shm::sync::Mutex;
 
 use crate::domain::context::Context;
 use crate::values::error::Result;
-use crate::values::messages::{not_on_loan, Incoming, SharedBytes, CDR_LITTLE_ENDIAN};
+use crate::values::messages::{CDR_LITTLE_ENDIAN, Incoming, SharedBytes, not_on_loan};
 
 /// Makes a private message from a sample that cannot be lent. The returned words are the message in memory.
 pub type Copier<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<Box<[u64]>>;

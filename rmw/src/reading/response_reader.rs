@@ -6,14 +6,14 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Gid, Kind, KnownSlot, Registry, SlotId, SlotState, SERVICE_DEPTH};
+use shoal_registry::{Gid, Kind, KnownSlot, Registry, SERVICE_DEPTH, SlotId, SlotState};
 use shoal_shm::responses::find_head;
 use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 use shoal_shm::sync::Mutex;
 use shoal_shm::unread;
 
 use crate::domain::callbacks::interface::{
-    mapping_retry_time, ArrivalCount, ArrivalTotal, Countable, COUNT_LOCK_TIMEOUT,
+    ArrivalCount, ArrivalTotal, COUNT_LOCK_TIMEOUT, Countable, mapping_retry_time,
 };
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use shoal_shm::futex::{coarse_monotonic_nanos, coarse_wall_nanos, Deadline};
+use shoal_shm::futex::{Deadline, coarse_monotonic_nanos, coarse_wall_nanos};
 
 /// A follower that has not subscribed to a new publisher after this many nanoseconds does not want the topic, or was
 /// killed.

@@ -4,7 +4,7 @@
 //! has one word in its slot ([`Related`]) for its number in a journal, its origin on another computer, its request, or
 //! its [`Attachment`].
 
-pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
+pub(crate) use shoal_message::{CDR_LITTLE_ENDIAN, Encapsulation, Incoming};
 
 use std::any::Any;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use shoal_message::filter::Portable;
-use shoal_registry::{Durability, Qos, KEEP_ALL_DEPTH};
+use shoal_registry::{Durability, KEEP_ALL_DEPTH, Qos};
 
 use crate::values::error::{Error, Result};
 

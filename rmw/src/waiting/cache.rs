@@ -30,7 +30,7 @@ use shoal_shm::timeline;
 use shoal_shm::wait::{IdleStamp, Outcome};
 
 use super::active::{ActiveItem, ActiveItems, Entity, Wanted};
-use super::anchor::{destroyed_handles, Anchor};
+use super::anchor::{Anchor, destroyed_handles};
 use super::busy_loop::Progress;
 use super::entries::{Entries, Event, Guard, WaitCounts};
 use super::interrupt_mode::InterruptMode;
@@ -305,10 +305,10 @@ impl CachedWait<'_> {
         }
         let is_reader = |position: &usize| *position < entries.readers.len();
         // If only readers are ready, the takes that follow show in the timeline that the wait has returned.
-        if !ready.last().is_some_and(is_reader) {
-            if let Some(context) = self.context {
-                record_return(context, timeout, ready.first().is_some_and(is_reader));
-            }
+        if !ready.last().is_some_and(is_reader)
+            && let Some(context) = self.context
+        {
+            record_return(context, timeout, ready.first().is_some_and(is_reader));
         }
         Ok(outcome)
     }

@@ -9,7 +9,7 @@ use shoal_registry::SlotId;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::wait::Outcome;
-use smallvec::{smallvec, SmallVec};
+use smallvec::SmallVec;
 
 use crate::domain::callbacks::interface::Countable;
 use crate::domain::context::Context;
@@ -18,7 +18,7 @@ use crate::domain::lock_step::gate::{Gate, GateResult, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;
 use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
-use crate::waiting::waitable::{collect_ready, Item, Waitable};
+use crate::waiting::waitable::{Item, Waitable, collect_ready};
 
 /// Registers the thread as a waiter on each endpoint, even if it finds work and never sleeps. A run that begins later
 /// can then tell that an executor serves these endpoints. After the first wait it is one load for each endpoint.
@@ -135,8 +135,8 @@ impl Waiter for GatedWait<'_> {
 
     fn collect(&mut self, scope: Scope) -> Option<Outcome> {
         let allowed = self.items.iter().copied().enumerate().filter(|(_, item)| self.may_report(item, scope));
-        let (indices, items): (SmallVec<[_; 16]>, SmallVec<[_; 16]>) = allowed.unzip();
-        let mut ready: SmallVec<[bool; 16]> = smallvec![false; items.len()];
+        let (indices, items): (SmallVec<_, 16>, SmallVec<_, 16>) = allowed.unzip();
+        let mut ready: SmallVec<bool, 16> = std::iter::repeat_n(false, items.len()).collect();
         let outcome = collect_ready(self.mode, &items, &mut ready)?;
         for (index, ready) in indices.into_iter().zip(ready) {
             self.ready[index] = ready;

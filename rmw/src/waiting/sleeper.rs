@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_shm::doorbell::Parked;
-use shoal_shm::futex::{wait_any, Deadline};
+use shoal_shm::futex::{Deadline, wait_any};
 
 use crate::domain::context::Context;
 use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use shoal_shm::futex::Deadline;
 use shoal_shm::timeline::Step;
-use shoal_shm::wait::{yield_unless_real_time, Outcome};
+use shoal_shm::wait::{Outcome, yield_unless_real_time};
 
 use crate::domain::context::Context;
 use crate::domain::lock_step::gate::Gate;
@@ -20,8 +20,8 @@ use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 use crate::values::error::{Error, Result};
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::items::{AllActive, Items, OtherContexts};
-use crate::waiting::sleeper::{Sleeper, SHUTDOWN_TRIGGER_TIMEOUT};
-use crate::waiting::waitable::{collect_ready, Item, Waitable};
+use crate::waiting::sleeper::{SHUTDOWN_TRIGGER_TIMEOUT, Sleeper};
+use crate::waiting::waitable::{Item, Waitable, collect_ready};
 use crate::waiting::{busy_loop, lock_step};
 
 /// How often [`wait_without_context`] polls the guard conditions.

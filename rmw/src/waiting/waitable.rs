@@ -89,11 +89,7 @@ impl<'a> Waitable<'a> {
             },
             other => other.is_ready(mode),
         };
-        if ready {
-            Report::Ready
-        } else {
-            Report::Nothing
-        }
+        if ready { Report::Ready } else { Report::Nothing }
     }
 
     /// The registry of the item's context. `None` for a user's guard condition, which may have outlived its context.

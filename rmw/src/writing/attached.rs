@@ -8,7 +8,7 @@ use shoal_registry::SampleKind;
 use crate::values::error::{Error, Result};
 use crate::values::messages::{AttachmentHeader, Encapsulation, Outgoing, Related, Stamp};
 use crate::writing::budget::RingMemory;
-use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
+use crate::writing::sample::{Prepared, Sample, Scratch, no_memory};
 
 pub(crate) struct Attached<'a> {
     pub(crate) message: &'a dyn Outgoing,

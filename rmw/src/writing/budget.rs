@@ -11,8 +11,8 @@
 
 use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
-use shoal_shm::offer::{Route, LARGE};
-use shoal_shm::ring::{Reservation, Writer, HEADER};
+use shoal_shm::offer::{LARGE, Route};
+use shoal_shm::ring::{HEADER, Reservation, Writer};
 use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 

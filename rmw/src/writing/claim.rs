@@ -8,7 +8,7 @@ use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::ring::Writer;
 use shoal_shm::segment::DomainDir;
 
-use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
+use crate::values::clock::{FOLLOWER_TIMEOUT, mono_ns};
 
 /// The samples from number `first` on, within a budget. Beyond the budget, the newest ones stay.
 #[derive(Clone, Copy)]

@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use shoal_message::cdr::MIN_ARRAY_BYTES;
 use shoal_registry::{
-    retention, Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record, SampleKind,
-    SlotId, WriterFacts,
+    Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record, SampleKind, SlotId,
+    WriterFacts, retention,
 };
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
@@ -24,19 +24,19 @@ use shoal_shm::ring::Writer;
 
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
-use crate::domain::matching::{kept, Channel};
+use crate::domain::matching::{Channel, kept};
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::wakeup::adaptive_spin;
 use crate::values::error::{Error, Result};
 use crate::values::messages::{Outgoing, Stamp};
 use crate::writing::attached::Attached;
-use crate::writing::back_pressure::{in_flight, BackPressure};
+use crate::writing::back_pressure::{BackPressure, in_flight};
 use crate::writing::budget::{Budget, RingMemory};
 use crate::writing::key_table::KeyTable;
 use crate::writing::loan::{LoanedBuffer, PublisherLoans};
 use crate::writing::read_ahead::Inviter;
 use crate::writing::readers::{Readers, WriterInfo};
-use crate::writing::sample::{grow_for, no_memory, stride_for, Prepared, Sample, Scratch};
+use crate::writing::sample::{Prepared, Sample, Scratch, grow_for, no_memory, stride_for};
 use crate::writing::window::WindowRules;
 use mode::{Mode, ModeRules};
 

@@ -4,7 +4,7 @@
 //! when it reaches its share, and history only at a higher limit. A *promised* sample, which QoS guarantees to a
 //! reader, is never dropped.
 
-use shoal_registry::{retention, Qos, Rank, ReaderFacts, Registry, SampleKind, SlotId, WriterFacts};
+use shoal_registry::{Qos, Rank, ReaderFacts, Registry, SampleKind, SlotId, WriterFacts, retention};
 use shoal_shm::arena::Cache;
 use shoal_shm::ring::Writer;
 

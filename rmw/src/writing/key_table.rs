@@ -14,14 +14,14 @@ use std::sync::Arc;
 use shoal_message::{Key, KeyFields};
 use shoal_registry::{Rank, Registry, SlotId};
 use shoal_shm::arena::{AllocError, Block, Cache};
-use shoal_shm::offer::{Route, LARGE};
+use shoal_shm::offer::{LARGE, Route};
 use shoal_shm::responses::ResponseTable;
-use shoal_shm::ring::{SlotMeta, Writer, HEADER};
+use shoal_shm::ring::{HEADER, SlotMeta, Writer};
 use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
-use crate::domain::extensions::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
+use crate::domain::extensions::keys::{DROPS_ENTRY, Drops, MAX_KEYS};
 use crate::domain::memory::shares;
 use crate::values::messages::Encapsulation;
 use crate::writing::quota::{Growth, Quota};

@@ -8,8 +8,8 @@
 //! samples have to stay. After the commit, `notify` marks and wakes the readers.
 
 use shoal_registry::{
-    gid, retention, Durability, Found, HotCell, HotQos, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability,
-    SlotId, SlotState, WriterFacts, KEEP_ALL_DEPTH,
+    Durability, Found, HotCell, HotQos, KEEP_ALL_DEPTH, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability,
+    SlotId, SlotState, WriterFacts, gid, retention,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -18,7 +18,7 @@ use shoal_shm::unread::{self, Recheck};
 
 use crate::domain::callbacks::on_send::doorbells_to_ring;
 use crate::domain::context::Context;
-use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
+use crate::domain::matching::{Channel, FLAG_IGNORE_LOCAL, are_both_remote, is_lossless, kept, requested_is_met};
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::{arrived_key, class_bit, is_drained, released_key};
 use crate::values::lists::reserve_spare;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use shoal_registry::{Gid, Rank, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Gid, Rank, Registry, SERVICE_DEPTH, SlotId};
 use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
-use shoal_shm::offer::{Route, LARGE};
+use shoal_shm::offer::{LARGE, Route};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::AtomicU64;
@@ -25,7 +25,7 @@ use crate::values::messages::{Outgoing, Related};
 use crate::writing::budget::{ceiling, share_rule};
 use crate::writing::kept_samples::count_drop_of_oldest;
 use crate::writing::quota::{Growth, Quota};
-use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
+use crate::writing::sample::{Sample, Scratch, no_memory, stride_for};
 
 /// The response rings of one service.
 pub(crate) struct Responses {

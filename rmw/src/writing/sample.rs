@@ -4,7 +4,7 @@ use std::io;
 
 use shoal_message::cdr::Progress;
 use shoal_shm::arena::{AllocError, Cache};
-use shoal_shm::ring::{Reservation, SlotMeta, Writer, HEADER, MAX_STRIDE};
+use shoal_shm::ring::{HEADER, MAX_STRIDE, Reservation, SlotMeta, Writer};
 use shoal_shm::sync::AtomicU64;
 
 use crate::journal::format::RecordHead;
@@ -12,7 +12,7 @@ use crate::journal::writer::{Undo, Writer as Journal};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
 use crate::values::messages::{
-    check_length, write_exactly, Encapsulation, Outgoing, Related, Stamp, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Encapsulation, Outgoing, Related, Stamp, check_length, write_exactly,
 };
 
 /// The size of a ring's slots in bytes, for types whose size varies. Short strings and poses fit.

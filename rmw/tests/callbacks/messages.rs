@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::common::callbacks::*;
 use crate::common::*;
-use shoal_rmw::{wait, Context, ErrorKind, Subscription, SubscriptionBounds, Waitable};
+use shoal_rmw::{Context, ErrorKind, Subscription, SubscriptionBounds, Waitable, wait};
 use shoal_test_support::{patience, sized};
 
 #[test]

@@ -4,7 +4,7 @@ use std::sync::mpsc::channel;
 use std::sync::{Arc, Barrier};
 
 use shoal_rmw::Callback;
-use shoal_test_support::{patience, sized, Rng};
+use shoal_test_support::{Rng, patience, sized};
 
 use crate::common::callbacks::set;
 use crate::common::services::echo;

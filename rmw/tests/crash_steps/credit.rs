@@ -1,15 +1,15 @@
 //! Reliable KEEP_ALL: a reader that dies blocks its publisher only until the publisher looks for dead readers. A
 //! publisher that dies blocks nobody.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use shoal_rmw::{ErrorKind, Outcome, Publisher};
 
-use super::scene::{root, Scene};
+use super::scene::{Scene, root};
 use super::victim::{Stage, Victim};
 use crate::common::queues::keep_all;
-use crate::common::{context, node, publisher, send, subscription, take, take_all, Bytes};
+use crate::common::{Bytes, context, node, publisher, send, subscription, take, take_all};
 
 /// Samples that may be in flight.
 const LIMIT: u64 = 65_536;

@@ -8,7 +8,7 @@ use shoal_registry::{Registry, Usage};
 use shoal_rmw::Publisher;
 use shoal_test_support::TempDir;
 
-use super::scene::{options, root, Scene};
+use super::scene::{Scene, options, root};
 use super::victim::{Stage, Victim};
 use crate::common::events::lost;
 use crate::common::*;
@@ -159,7 +159,8 @@ fn a_sender_gets_the_memory_that_a_reaper_works_on(step: &'static str, end: fn(V
         let mapper = subscription(&process(domain), "/scan", depth(10));
         let reaper = stopped_reaper(domain, step);
         // Longer than the watchdog, so a sender that misses the end of the reaper hangs.
-        std::env::set_var("SHOAL_CRASH_REAPER_SECONDS", "1000000");
+        // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+        unsafe { std::env::set_var("SHOAL_CRASH_REAPER_SECONDS", "1000000") };
         when_asleep(|| burst(&lidar), || end(reaper));
         assert_eq!((numbers(&mapper).len(), lost(&mapper)), (10, 0));
     });
@@ -192,7 +193,8 @@ fn a_real_time_thread_does_not_wait_behind_a_sender_that_waits_for_a_reaper() {
             return;
         }
         // Longer than the watchdog, so the real-time thread hangs if the sender keeps waiting.
-        std::env::set_var("SHOAL_CRASH_REAPER_SECONDS", "1000000");
+        // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+        unsafe { std::env::set_var("SHOAL_CRASH_REAPER_SECONDS", "1000000") };
         let is_sent = AtomicBool::new(false);
         let ordinary = || {
             burst(&lidar);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{wait, wait_in, InterruptMode, Outcome, Publisher, Qos, Subscription, Waitable};
+use shoal_rmw::{InterruptMode, Outcome, Publisher, Qos, Subscription, Waitable, wait, wait_in};
 
 use super::scene::{Scene, Sleeper};
 use super::victim::{Stage, Victim};

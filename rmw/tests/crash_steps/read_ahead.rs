@@ -2,12 +2,12 @@
 
 use std::sync::mpsc::channel;
 
-use shoal_rmw::{wait, Waitable};
-use shoal_test_support::{patience, rounds, sized, until, Rng};
+use shoal_rmw::{Waitable, wait};
+use shoal_test_support::{Rng, patience, rounds, sized, until};
 
-use super::scene::{root, Scene};
+use super::scene::{Scene, root};
 use super::victim::{Stage, Victim};
-use crate::common::frames::{can_read_ahead, read_ahead, Frame, MIB};
+use crate::common::frames::{Frame, MIB, can_read_ahead, read_ahead};
 use crate::common::{context, depth, node, publisher, subscription, usage};
 
 const BLOCKS: u32 = 16;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use shoal_registry::Registry;
 use shoal_rmw::{EventKind, Publisher, Status};
 
-use super::scene::{options, root, Scene};
+use super::scene::{Scene, options, root};
 use super::victim::{Stage, Victim};
-use crate::common::loans::{body, borrower, lender, LARGE};
+use crate::common::loans::{LARGE, body, borrower, lender};
 use crate::common::{context, depth, latched, node, publisher, send, subscription, take, take_all, usage};
 
 /// A victim that dies while it takes a sample.

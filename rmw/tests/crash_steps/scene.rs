@@ -1,8 +1,8 @@
 //! The survivors: two contexts in the test's own process, and what they can see of the domain.
 
 use std::path::PathBuf;
-use std::sync::mpsc::channel;
 use std::sync::Arc;
+use std::sync::mpsc::channel;
 use std::thread::JoinHandle;
 
 use shoal_registry::{ContextLife, JoinOptions, Observer, Registry};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{wait, Client, Outcome, Service, Waitable};
+use shoal_rmw::{Client, Outcome, Service, Waitable, wait};
 
 use super::scene::{Scene, Sleeper};
 use super::victim::{Stage, Victim};
 use crate::common::services::{request, response};
-use crate::common::{client, context, node, service, Bytes};
+use crate::common::{Bytes, client, context, node, service};
 
 /// A victim that answers each request with the bytes of the request. After the word "die", it dies while it answers.
 pub fn serve(stage: &Stage) {

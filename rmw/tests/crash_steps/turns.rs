@@ -4,7 +4,7 @@ use shoal_client::{StepError, StepOptions};
 
 use super::scene::Scene;
 use super::victim::Stage;
-use crate::lock_step::nodes::{start, texts, Player, Relay};
+use crate::lock_step::nodes::{Player, Relay, start, texts};
 
 /// A victim that plays one step to the nodes `a` and `b`, and ends the run.
 pub fn play(stage: &Stage) {

@@ -4,11 +4,11 @@
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use shoal_shm::crash::{observe, Action};
-use shoal_test_support::{listen, parameter, say, Process};
+use shoal_shm::crash::{Action, observe};
+use shoal_test_support::{Process, listen, parameter, say};
 
 use crate::common::{child_process, parent_domain, watchdog};
 

@@ -1,6 +1,6 @@
 //! Processes that die while they ring, or while they go to sleep.
 
-use shoal_rmw::{wait, Outcome, Waitable};
+use shoal_rmw::{Outcome, Waitable, wait};
 
 use super::publishing::sleep_on;
 use super::scene::Scene;

@@ -8,7 +8,7 @@ use shoal_rmw::{Outcome, Publisher, Subscription, WorkItem};
 use super::scene::Scene;
 use super::victim::Stage;
 use crate::common::queues::{keep_all, wait_for};
-use crate::common::{context, node, publisher, send, subscription, A_DAY};
+use crate::common::{A_DAY, context, node, publisher, send, subscription};
 
 /// Longer than any test.
 const LEASE: Duration = Duration::from_secs(3600);

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::filter::{Element, Member, Portable};
-use shoal_rmw::tools::{read_note, Demand, Relayed};
-use shoal_rmw::{Context, Deadline, Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
+use shoal_rmw::tools::{Demand, Relayed, read_note};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Context, Deadline, Encapsulation, Outgoing};
 use shoal_shm::ring::ChunkRef;
 
 use crate::common::queues::{acknowledge, claim, keep_all, queue, worker};
 use crate::common::{
-    client, context, domain, latched, node, publisher, send, service, subscription, take, Bytes, HOT_AT,
+    Bytes, HOT_AT, client, context, domain, latched, node, publisher, send, service, subscription, take,
 };
 
 /// The files of a domain with one context.
@@ -188,6 +188,6 @@ fn the_note_of_a_filter() {
     let types = vec![elements.map(|element| Member { name: String::new(), element, count: 9 }).to_vec()];
     let demand = Demand::Filter(Portable { expression: "e".into(), parameters: vec!["p".into()], types });
     let members = [0, 0, 9, 0, 1, 1, 9, 0, 2, 2, 9, 0, 3, 1, 9, 0, 4, 8, 9, 0, 5, 9, 0, 6, 9, 0, 7, 3, 9];
-    let bytes = postcard::to_extend(&demand, Vec::new()).expect("it has an encoding");
+    let bytes = postcard::to_vec(&demand).expect("it has an encoding");
     assert_eq!(bytes, [&[0, 1, b'e', 1, 1, b'p', 1, 8][..], &members].concat());
 }

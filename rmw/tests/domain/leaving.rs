@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_client::Deaths;
-use shoal_rmw::{graph, FailureReport, History, Kind, Outcome, Qos};
+use shoal_rmw::{FailureReport, History, Kind, Outcome, Qos, graph};
 
 #[test]
 fn a_node_that_leaves_takes_its_endpoints_out_of_the_graph() {

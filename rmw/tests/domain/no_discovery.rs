@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::common::*;
-use shoal_rmw::{graph, Context, ContextOptions, Discovery};
+use shoal_rmw::{Context, ContextOptions, Discovery, graph};
 
 fn off(domain: usize) -> Arc<Context> {
     let options =

@@ -13,8 +13,8 @@ use std::time::Duration;
 use crate::common::*;
 use crate::memory::shortage::in_small_memory;
 use nix::unistd::{geteuid, seteuid};
-use shoal_rmw::{graph, wait, Context, Waitable};
-use shoal_test_support::{domain_root, isolated, listen, may, mount, own_mounts, privileged, say, Process, Right};
+use shoal_rmw::{Context, Waitable, graph, wait};
+use shoal_test_support::{Process, Right, domain_root, isolated, listen, may, mount, own_mounts, privileged, say};
 
 /// The word of a registry with the time of the last sweep for dead processes. A sweep also notices removed files.
 struct LastSweep(File);

@@ -1,15 +1,15 @@
 //! A context is shut down while other threads of the process use it.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::common::clock::in_simulated_time;
 use crate::common::{self, *};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    graph, wait, Context, Encapsulation, Error, GuardCondition, History, LagBounds, Outcome, Outgoing, Qos, Result,
-    Stream, SubscriptionBounds, Waitable, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Context, Encapsulation, Error, GuardCondition, History, LagBounds, Outcome, Outgoing, Qos,
+    Result, Stream, SubscriptionBounds, Waitable, graph, wait,
 };
 
 /// A message that shuts its context down while it is serialized, as a signal handler in that thread would.

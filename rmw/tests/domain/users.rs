@@ -7,7 +7,7 @@ use std::process::Command;
 
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Discovery};
-use shoal_test_support::{listen, may, parameter, say, until, Process, Right, TempDir};
+use shoal_test_support::{Process, Right, TempDir, listen, may, parameter, say, until};
 
 const GROUP: u32 = 65020;
 /// Users that do not have to exist.

@@ -8,16 +8,16 @@ use std::collections::BTreeSet;
 use std::io::{self, Seek, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::common::loans::{body, fixed, LARGE};
+use crate::common::loans::{LARGE, body, fixed};
 use crate::common::*;
 use shoal_rmw::{
-    filter::SampleFilter, wait, Client, Context, ContextOptions, Discovery, Durability, EventKind, History, Incoming,
-    Node, Offered, Outcome, Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions,
-    Waitable,
+    Client, Context, ContextOptions, Discovery, Durability, EventKind, History, Incoming, Node, Offered, Outcome,
+    Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions, Waitable, filter::SampleFilter,
+    wait,
 };
 use shoal_test_support::{mount, privileged, sized, until};
 
@@ -40,7 +40,7 @@ struct Rare;
 
 impl SampleFilter for Rare {
     fn accepts(&self, sample: Incoming) -> bool {
-        bytes(sample)[0] % 40 == 0
+        bytes(sample)[0].is_multiple_of(40)
     }
 }
 
@@ -111,7 +111,8 @@ impl Drop for Space {
 /// Runs a test in a process that may mount `/dev/shm` again.
 fn with_own_mounts(test: impl FnOnce()) {
     privileged(|| {
-        std::env::set_var("SHOAL_DIR", ROOT);
+        // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+        unsafe { std::env::set_var("SHOAL_DIR", ROOT) };
         watchdog();
         test();
     });

@@ -3,7 +3,7 @@
 use crate::common::loans::*;
 use crate::common::*;
 use shoal_rmw::Subscription;
-use shoal_test_support::{say, Process};
+use shoal_test_support::{Process, say};
 
 /// A process that publishes loans. Each line that it reads says how many.
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::common::queues::Other;
 use crate::common::*;
-use shoal_rmw::{graph, Kind};
+use shoal_rmw::{Kind, graph};
 use shoal_test_support::say;
 
 /// A process that publishes each line that it reads, with one sample of history.

@@ -2,7 +2,7 @@
 
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Discovery};
-use shoal_test_support::{listen, parameter, run, say, Process};
+use shoal_test_support::{Process, listen, parameter, run, say};
 
 /// Locks the memory of this process, if it may.
 fn lock() -> bool {

@@ -1,14 +1,14 @@
 //! A reader that may open no more files loses nothing. It is told so, and reads on once it may open files again.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::common::loans::*;
 use crate::common::services::{request, response};
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Callback, Client, Incoming, Service, Subscription};
-use shoal_test_support::{listen, say, until, Process};
+use shoal_test_support::{Process, listen, say, until};
 
 fn large(number: u8) -> Vec<u8> {
     body(number, LARGE)

@@ -22,7 +22,8 @@ pub fn folder() -> &'static Path {
         );
         let config = folder.join("shoal.toml");
         std::fs::write(&config, text).expect("a file can be written");
-        std::env::set_var("SHOAL_CONFIG", config);
+        // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+        unsafe { std::env::set_var("SHOAL_CONFIG", config) };
         folder
     })
 }

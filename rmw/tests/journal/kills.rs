@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use shoal_rmw::{wait, Subscription, Waitable};
-use shoal_test_support::{parameter, rounds, say, Process, Rng};
+use shoal_rmw::{Subscription, Waitable, wait};
+use shoal_test_support::{Process, Rng, parameter, rounds, say};
 
 use crate::common::*;
-use crate::disk::{everything, everything_new, member, new_domain, reader, BOUND};
+use crate::disk::{BOUND, everything, everything_new, member, new_domain, reader};
 
 const TOPIC: &str = "/bounded";
 /// Bytes of a message on disk, without and with a file of its own.
@@ -31,7 +31,7 @@ fn publish() {
     // Process ids come again.
     let own = Rng::new().u64(..);
     let mut random = Rng::with_seed(1);
-    for count in 1.. {
+    for count in 1..u64::MAX {
         let number = send(&publisher, message(own, count));
         say(format!("{number} {}", message(own, count)));
         std::thread::sleep(Duration::from_micros(random.u64(..100)));

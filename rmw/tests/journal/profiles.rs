@@ -1,9 +1,9 @@
 //! Filters, callbacks, profiles and misuse.
 
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use shoal_rmw::{filter::SampleFilter, Incoming, JournalOptions, Reliability, Subscription, SubscriptionOptions};
+use shoal_rmw::{Incoming, JournalOptions, Reliability, Subscription, SubscriptionOptions, filter::SampleFilter};
 
 use crate::common::*;
 use crate::disk::{everything, folder, member, new_domain, numbered, plain, reader, send_numbers, with_journal};

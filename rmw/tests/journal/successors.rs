@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 
-use shoal_rmw::{wait, JournalOptions, Outcome, Waitable};
+use shoal_rmw::{JournalOptions, Outcome, Waitable, wait};
 use shoal_test_support::{mount, privileged};
 
 use crate::common::queues::Other;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use shoal_client::{StepError, StepOptions};
-use shoal_test_support::{rounds, say, Rng};
+use shoal_test_support::{Rng, rounds, say};
 
-use super::nodes::{start, Player};
+use super::nodes::{Player, start};
 use crate::common::{domain, parent_domain, start_child, watchdog};
 
 const NODES: [(&str, &str); 4] = [("a", "relay"), ("b", "events"), ("c", "guard"), ("d", "burst")];

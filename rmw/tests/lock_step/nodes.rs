@@ -1,19 +1,19 @@
 //! The nodes of the tests, and a player for them.
 
-use std::sync::mpsc::channel;
 use std::sync::Arc;
+use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use shoal_client::{LockStep, StepError, StepOptions};
 use shoal_rmw::{
-    wait, Context, EventKind, GuardCondition, Node, Outcome, Publisher, Qos, Reliability, Subscription, Waitable,
+    Context, EventKind, GuardCondition, Node, Outcome, Publisher, Qos, Reliability, Subscription, Waitable, wait,
 };
-use shoal_test_support::{parameter, say, slowed, Process};
+use shoal_test_support::{Process, parameter, say, slowed};
 
 use crate::common::services::{echo, response};
 use crate::common::{
-    child_process, client, context, depth, node, parent_domain, publisher, send, service, subscription, take, take_all,
-    watchdog, Bytes,
+    Bytes, child_process, client, context, depth, node, parent_domain, publisher, send, service, subscription, take,
+    take_all, watchdog,
 };
 
 const NAME: &str = "SHOAL_TEST_NODE";
@@ -104,10 +104,10 @@ impl Relay {
     /// A single-threaded executor. With a timeout it sleeps between its waits, as a loop around `spin_some` does.
     pub fn spin(&self, timeout: Option<Duration>, callback: impl Fn(&[u8])) {
         loop {
-            if self.wait_for(Waitable::Subscription(&self.input), timeout) {
-                if let Some((message, _)) = take(&self.input) {
-                    callback(&message);
-                }
+            if self.wait_for(Waitable::Subscription(&self.input), timeout)
+                && let Some((message, _)) = take(&self.input)
+            {
+                callback(&message);
             }
             if timeout.is_some() {
                 std::thread::sleep(Duration::from_millis(1));
@@ -155,8 +155,10 @@ impl Relay {
         let guard = GuardCondition::new(&self.context);
         std::thread::scope(|scope| {
             scope.spawn(|| self.wait_for(Waitable::Guard(&guard), None));
-            self.spin(None, |_| loop {
-                std::thread::park();
+            self.spin(None, |_| {
+                loop {
+                    std::thread::park();
+                }
             });
         });
     }

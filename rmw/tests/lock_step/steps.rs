@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use shoal_client::{LockStep, StepError, StepOptions};
 use shoal_rmw::tools::StepState;
-use shoal_rmw::{wait, Context, Outcome, Waitable};
+use shoal_rmw::{Context, Outcome, Waitable, wait};
 
-use super::nodes::{start, texts, Player};
+use super::nodes::{Player, start, texts};
 use crate::common::{context, depth, domain, node, send, subscription, take};
 use shoal_test_support::{patience, slowed};
 

@@ -2,7 +2,7 @@
 
 use shoal_rmw::{Durability, Outcome, Qos, Reliability};
 
-use super::shortage::{in_small_memory, numbers, process, SIZE};
+use super::shortage::{SIZE, in_small_memory, numbers, process};
 use crate::common::events::lost;
 use crate::common::queues::keep_all;
 use crate::common::services::request;

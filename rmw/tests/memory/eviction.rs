@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use shoal_rmw::tools::Relay;
 use shoal_rmw::{Error, Node, Qos};
 use shoal_test_support::{listen, say, until};
 
-use super::shortage::{film, in_small_memory, numbers, process, IMAGE, SIZE};
+use super::shortage::{IMAGE, SIZE, film, in_small_memory, numbers, process};
 use crate::common::events::lost;
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
 use crate::common::queues::{acknowledge, claim, keep_all, worker};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_rmw::{graph, wait, Kind, Outcome};
+use shoal_rmw::{Kind, Outcome, graph, wait};
 use shoal_test_support::until;
 
 use crate::common::*;

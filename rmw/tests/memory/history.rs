@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Publisher, Qos, Reliability, Subscription, KEEP_ALL_DEPTH};
-use shoal_test_support::{sized, until, Rng};
+use shoal_rmw::{Error, KEEP_ALL_DEPTH, Publisher, Qos, Reliability, Subscription};
+use shoal_test_support::{Rng, sized, until};
 
-use super::shortage::{film, in_small_memory, numbers, process, IMAGE, SIZE};
+use super::shortage::{IMAGE, SIZE, film, in_small_memory, numbers, process};
 use crate::common::events::lost;
 use crate::common::*;
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::shortage::{film, in_small_memory, process, IMAGE, SIZE};
+use super::shortage::{IMAGE, SIZE, film, in_small_memory, process};
 use crate::common::events::lost;
 use crate::common::*;
 use crate::topics::keys::{keyed_publisher, send_pair, take_pairs};

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::thread::ThreadId;
 
-use shoal_rmw::{Subscription, SubscriptionOptions, KEEP_ALL_DEPTH};
-use shoal_test_support::{domain_root, isolated, may, mount, privileged, until, Right};
+use shoal_rmw::{KEEP_ALL_DEPTH, Subscription, SubscriptionOptions};
+use shoal_test_support::{Right, domain_root, isolated, may, mount, privileged, until};
 
 use super::shortage::{film, in_small_memory, numbers, process};
 use crate::common::events::lost;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use shoal_rmw::{Node, Subscription};
 use shoal_test_support::{listen, say};
 
-use super::shortage::{in_small_memory, process, SIZE};
+use super::shortage::{SIZE, in_small_memory, process};
 use crate::common::loans::{body, borrower, lender, read, send_loan, take_loan};
 use crate::common::*;
 

@@ -2,7 +2,7 @@
 
 use shoal_rmw::{Client, Service};
 
-use super::shortage::{in_small_memory, process, IMAGE, SIZE};
+use super::shortage::{IMAGE, SIZE, in_small_memory, process};
 use crate::common::services::{echo, request, response};
 use crate::common::*;
 

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_rmw::{Node, Publisher, Qos, Reliability, Subscription, KEEP_ALL_DEPTH};
+use shoal_rmw::{KEEP_ALL_DEPTH, Node, Publisher, Qos, Reliability, Subscription};
 use shoal_test_support::{domain_root, listen, mount, privileged, say, until};
 
 use crate::common::events::lost;

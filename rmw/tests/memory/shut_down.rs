@@ -6,9 +6,9 @@ use std::time::Duration;
 use shoal_rmw::{Publisher, Qos, Subscription};
 use shoal_test_support::domain_root;
 
-use super::shortage::{film, in_small_memory, numbers, process, IMAGE, SIZE};
+use super::shortage::{IMAGE, SIZE, film, in_small_memory, numbers, process};
 use crate::common::events::lost;
-use crate::common::loans::{borrower, lender, send_loan, take_loan, LARGE};
+use crate::common::loans::{LARGE, borrower, lender, send_loan, take_loan};
 use crate::common::queues::keep_all;
 use crate::common::services::request;
 use crate::common::*;

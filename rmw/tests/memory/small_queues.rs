@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use shoal_test_support::domain_root;
 
-use super::shortage::{film, in_small_memory, numbers, process, SIZE};
+use super::shortage::{SIZE, film, in_small_memory, numbers, process};
 use crate::common::events::lost;
 use crate::common::queues::keep_all;
 use crate::common::services::request;

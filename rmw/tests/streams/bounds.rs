@@ -1,8 +1,8 @@
 //! Bounds of slow subscriptions: one that falls too far behind is told so, costs no more than its bound, and may join
 //! again.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crate::common::clock::in_simulated_time;

@@ -10,10 +10,10 @@ use crate::memory::shortage::{film, in_small_memory};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::{
-    Context, ContextOptions, Discovery, Encapsulation, Fates, Incoming, Node, Outcome, Outgoing, Publisher, Qos,
-    Subscription, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Encapsulation, Fates, Incoming, Node, Outcome, Outgoing,
+    Publisher, Qos, Subscription,
 };
-use shoal_test_support::{isolated, until, TempDir};
+use shoal_test_support::{TempDir, isolated, until};
 
 fn options(domain_id: usize) -> ContextOptions {
     let discovery = Discovery::SystemDefault;
@@ -28,7 +28,8 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
         let path = folder.join("shoal.toml");
         std::fs::write(&path, "[topics.\"/t\"]\nmessages = 5\nwhen-behind = \"shed\"\n")
             .expect("a file can be written");
-        std::env::set_var("SHOAL_CONFIG", &path);
+        // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+        unsafe { std::env::set_var("SHOAL_CONFIG", &path) };
         let (a, b) = (node(&context(domain), "p"), node(&context(domain), "s"));
         let [bounded, other] = ["/t", "/u"].map(|topic| {
             let (publisher, subscription) = (publisher(&a, topic, depth(1)), subscription(&b, topic, depth(10)));
@@ -60,7 +61,8 @@ fn configure(policy: &str) -> TempDir {
     let folder = TempDir::on_disk();
     let path = folder.join("shoal.toml");
     std::fs::write(&path, format!("[topics.\"/t\"]\nmessages = 5\n{policy}\n")).expect("a file");
-    std::env::set_var("SHOAL_CONFIG", &path);
+    // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
+    unsafe { std::env::set_var("SHOAL_CONFIG", &path) };
     folder
 }
 

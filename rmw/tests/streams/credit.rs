@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::common::queues::keep_all;
 use crate::common::{self, *};
 use shoal_rmw::{
-    wait_in, Context, Error, ErrorKind, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription, Waitable,
+    Context, Error, ErrorKind, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription, Waitable, wait_in,
 };
-use shoal_test_support::{say, sized, Process};
+use shoal_test_support::{Process, say, sized};
 
 const WINDOW: usize = 4;
 const CHUNK: usize = 64 << 10;

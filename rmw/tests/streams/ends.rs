@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use crate::common::{self, *};
 use shoal_rmw::{
-    graph, wait, wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable,
+    Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable, graph, wait, wait_in,
 };
-use shoal_test_support::{say, sized, Process};
+use shoal_test_support::{Process, say, sized};
 
 fn ended(outcome: Outcome, publisher: &Publisher, last_sequence: u64) -> StreamEvent {
     StreamEvent { outcome, publisher: Some(publisher.gid()), last_sequence }

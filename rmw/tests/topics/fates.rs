@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::filters::Multiples;
 use crate::common::queues::keep_all;
 use crate::common::*;
-use shoal_rmw::{Encapsulation, Fates, Node, Outgoing, Qos, Reliability, Result, Subscription, CDR_LITTLE_ENDIAN};
-use shoal_test_support::{sized, until, Rng};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Encapsulation, Fates, Node, Outgoing, Qos, Reliability, Result, Subscription};
+use shoal_test_support::{Rng, sized, until};
 
 fn sum(fates: Fates) -> u64 {
     let Fates { delivered, replaced, expired, rejected, duplicate, not_expected, lost, queued, unfiltered } = fates;

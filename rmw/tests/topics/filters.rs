@@ -1,7 +1,7 @@
 //! Filtered subscriptions: what they take, when they are ready, and what KEEP_LAST counts.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::clock::{advance, in_simulated_time};
@@ -10,8 +10,8 @@ use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    wait, Callback, Context, ErrorKind, EventKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability,
-    Status, Subscription, SubscriptionOptions, Waitable,
+    Callback, Context, ErrorKind, EventKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability, Status,
+    Subscription, SubscriptionOptions, Waitable, wait,
 };
 use shoal_test_support::{sized, until};
 
@@ -35,7 +35,7 @@ impl Multiples {
 impl SampleFilter for Multiples {
     fn accepts(&self, sample: Incoming) -> bool {
         self.asked.fetch_add(1, Ordering::Relaxed);
-        bytes(sample)[0] % self.of == 0
+        bytes(sample)[0].is_multiple_of(self.of)
     }
 }
 
@@ -255,7 +255,7 @@ impl SampleFilter for Stoppable {
     fn accepts(&self, sample: Incoming) -> bool {
         self.asked.fetch_add(1, Ordering::Relaxed);
         drop(self.running.lock());
-        bytes(sample)[0] % 2 == 0
+        bytes(sample)[0].is_multiple_of(2)
     }
 }
 

@@ -1,7 +1,7 @@
 //! A reader joins several topics at one moment of each process that publishes on them.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::common::*;
 use shoal_rmw::{Publisher, Subscription, SubscriptionBounds};

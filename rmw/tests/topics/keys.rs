@@ -1,20 +1,20 @@
 //! Topics with keys: the depth of a subscription and of a history counts for each key.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use crate::common::events::lost;
 use crate::common::*;
 use shoal_client::{FirstMessages, Tap, TapOptions};
 use shoal_message::idl::parse_definition;
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::tools::{Relay, Start, MAX_KEYS};
+use shoal_rmw::tools::{MAX_KEYS, Relay, Start};
 use shoal_rmw::{
     Callback, History, Incoming, KeyFields, Node, Publisher, Qos, Reliability, Subscription, SubscriptionOptions,
     TypeInfo,
 };
-use shoal_test_support::{sized, Rng};
+use shoal_test_support::{Rng, sized};
 
 pub fn keyed_publisher(node: &Arc<Node>, qos: Qos) -> Arc<Publisher> {
     let idl = "module test { module msg { struct Bytes { @key uint32 key; uint32 value; }; }; };";
@@ -259,7 +259,7 @@ struct EvenValues;
 
 impl SampleFilter for EvenValues {
     fn accepts(&self, sample: Incoming) -> bool {
-        pair(&bytes(sample)).1 % 2 == 0
+        pair(&bytes(sample)).1.is_multiple_of(2)
     }
 }
 

@@ -3,8 +3,8 @@
 
 use std::collections::HashSet;
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::common::loans::*;
 use crate::common::*;
@@ -302,7 +302,7 @@ struct Even;
 
 impl SampleFilter for Even {
     fn accepts(&self, sample: Incoming) -> bool {
-        bytes(sample)[0] % 2 == 0
+        bytes(sample)[0].is_multiple_of(2)
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::common::clock::{advance, in_simulated_time};
 use crate::common::queues::keep_all;
 use crate::common::*;
-use shoal_rmw::{wait, Durability, ErrorKind, Qos, Reliability, Waitable};
+use shoal_rmw::{Durability, ErrorKind, Qos, Reliability, Waitable, wait};
 use shoal_test_support::sized;
 
 /// A message of which four may be in flight.

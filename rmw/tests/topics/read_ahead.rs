@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::cdr::{BufferUse, MIN_ARRAY_BYTES};
-use shoal_rmw::{wait, Context, GuardCondition, Publisher, Subscription, Waitable};
-use shoal_test_support::{sized, until, Rng};
+use shoal_rmw::{Context, GuardCondition, Publisher, Subscription, Waitable, wait};
+use shoal_test_support::{Rng, sized, until};
 
-use crate::common::callbacks::{set, Sum};
+use crate::common::callbacks::{Sum, set};
 use crate::common::clock::{advance, in_simulated_time};
-use crate::common::frames::{can_read_ahead, read_ahead, Frame, HEAP_CALLS, MIB};
+use crate::common::frames::{Frame, HEAP_CALLS, MIB, can_read_ahead, read_ahead};
 use crate::common::*;
 
 /// A subscription that has taken one long message, and so asks to read the next one ahead.

@@ -3,10 +3,10 @@
 use crate::common::clock::in_simulated_time;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::tools::{remote_identity, Relayed};
+use shoal_rmw::tools::{Relayed, remote_identity};
 use shoal_rmw::{
-    graph, Context, Encapsulation, Incoming, JournalOptions, LagBounds, Node, Outgoing, Publisher, Qos, Result,
-    Subscription, SubscriptionOptions, WhenBehind, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Context, Encapsulation, Incoming, JournalOptions, LagBounds, Node, Outgoing, Publisher, Qos,
+    Result, Subscription, SubscriptionOptions, WhenBehind, graph,
 };
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 
 use crate::common::*;
 use shoal_rmw::{
-    Durability, Encapsulation, Outgoing, Qos, Reliability, Result, Stamp, Subscription, SubscriptionOptions, TypeHash,
-    CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Durability, Encapsulation, Outgoing, Qos, Reliability, Result, Stamp, Subscription,
+    SubscriptionOptions, TypeHash,
 };
 
 fn numbers(range: std::ops::Range<u8>) -> Vec<Vec<u8>> {

@@ -3,8 +3,8 @@
 use std::any::Any;
 use std::cell::RefCell;
 use std::convert::Infallible;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::wake_ups::race;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::wake_ups::race_rounds;
 use crate::common::*;
-use shoal_rmw::{wait, Context, Outcome, Publisher, Subscription, Waitable};
+use shoal_rmw::{Context, Outcome, Publisher, Subscription, Waitable, wait};
 
 /// One of the two processes.
 struct Side {

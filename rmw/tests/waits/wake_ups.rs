@@ -6,7 +6,7 @@ use std::sync::{Arc, Barrier};
 use std::time::{Duration, Instant};
 
 use crate::common::{self, *};
-use shoal_rmw::{sleep_at_once, wait, Context, EventKind, GuardCondition, Outcome, Waitable};
+use shoal_rmw::{Context, EventKind, GuardCondition, Outcome, Waitable, sleep_at_once, wait};
 use shoal_test_support::{is_long_run, patience, sized};
 
 fn wait_for(context: &Arc<Context>, item: Waitable<'_>, timeout: Option<Duration>) -> Outcome {
@@ -126,11 +126,7 @@ fn graph_changes_end_a_wait_on_the_graph() {
 
 /// On a busy machine, a round of a race can cost a time slice of the scheduler.
 pub(super) fn race_rounds() -> u32 {
-    if is_long_run() {
-        100_000
-    } else {
-        sized(2_000, 20_000)
-    }
+    if is_long_run() { 100_000 } else { sized(2_000, 20_000) }
 }
 
 /// A sender and a waiting thread take turns, so that each sample arrives while the thread falls asleep. A lost wake-up

@@ -1,12 +1,12 @@
 //! Workers that wait or have a callback are told of each item that they can claim, also when it is given on.
 
-use std::sync::mpsc::{channel, Receiver};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use crate::common::queues::*;
 use crate::common::*;
-use shoal_rmw::{wait, Error, Outcome, Publisher, Subscription, Waitable};
+use shoal_rmw::{Error, Outcome, Publisher, Subscription, Waitable, wait};
 use shoal_test_support::patience;
 
 /// The counts that the worker's callback is called with.

@@ -4,7 +4,7 @@
 use super::backing::Backing;
 use super::block::Block;
 use crate::lock::fork_generation;
-use crate::offer::{entry_at, Entry, Full, Location, ENTRY_WORDS, MAX_FILES};
+use crate::offer::{ENTRY_WORDS, Entry, Full, Location, MAX_FILES, entry_at};
 use crate::segment::Segment;
 use std::sync::Arc;
 

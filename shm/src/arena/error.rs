@@ -8,7 +8,9 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum AllocError {
     /// The file system is full.
-    #[error("no room for {needed} bytes of {what} in {path} ({source}): free space there, or make the file system larger (a container needs e.g. --shm-size=1g)")]
+    #[error(
+        "no room for {needed} bytes of {what} in {path} ({source}): free space there, or make the file system larger (a container needs e.g. --shm-size=1g)"
+    )]
     NoSpace {
         /// Bytes that were to be reserved.
         needed: u64,

@@ -5,7 +5,7 @@ use super::block::Block;
 use super::entries::OwnEntry;
 use super::ranges::Range;
 use crate::futex::Deadline;
-use crate::offer::{Entry, Full, TakenBack, LARGE};
+use crate::offer::{Entry, Full, LARGE, TakenBack};
 use crate::segment::sys::page_size;
 use std::time::Instant;
 

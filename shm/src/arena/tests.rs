@@ -1,11 +1,11 @@
 use super::give_back::KEEP_SEGMENTS_FROM;
 use super::{AllocError, Arena, Block};
-use crate::segment::sys::page_size;
 use crate::segment::View;
-use crate::sync::{Ordering, FIRST_SEGMENT};
+use crate::segment::sys::page_size;
+use crate::sync::{FIRST_SEGMENT, Ordering};
 use crate::testing::domain;
 use proptest::prelude::*;
-use shoal_test_support::{mount, privileged, watchdog, TempDir};
+use shoal_test_support::{TempDir, mount, privileged, watchdog};
 use std::os::unix::fs::MetadataExt;
 
 /// Fills a block with words that depend on its tag.

@@ -35,10 +35,10 @@
 mod models;
 mod table;
 
-pub use table::{read_by, AckTable};
+pub use table::{AckTable, read_by};
 
 use crate::crash_point;
-use crate::sync::{fence, AtomicU64, Ordering};
+use crate::sync::{AtomicU64, Ordering, fence};
 
 /// The fences and memory orders of the protocol. A loom model overrides one of them with a weaker one, to show that it
 /// is needed.

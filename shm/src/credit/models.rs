@@ -1,10 +1,10 @@
 //! Models of back-pressure: a reader wakes the writer that waits for it, and the writer uses memory again only after
 //! the reader's last read. A writer sleeps on a doorbell that the reader rings.
 
-use super::{acked, acknowledge_with, ask, ask_when_parked_with, Full, Strength};
+use super::{Full, Strength, acked, acknowledge_with, ask, ask_when_parked_with};
 use crate::doorbell::Doorbell;
 use crate::model;
-use crate::sync::{thread, Arc, AtomicU32, AtomicU64, Ordering, Witness};
+use crate::sync::{Arc, AtomicU32, AtomicU64, Ordering, Witness, thread};
 
 #[derive(Default)]
 struct Scene {

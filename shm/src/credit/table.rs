@@ -13,7 +13,7 @@ use super::{acked, acknowledge};
 use crate::arena::{AllocError, Block};
 use crate::crash_point;
 use crate::ring::{BlockAllocator, RingDesc, Segments};
-use crate::sync::{fence, AtomicU64, Ordering};
+use crate::sync::{AtomicU64, Ordering, fence};
 
 const LINE: usize = 64;
 const ENTRY_WORDS: usize = 2;
@@ -80,7 +80,7 @@ impl AckTable {
         for word in words {
             word.store(0, Ordering::Relaxed);
         }
-        for (entry, (key, read)) in words.chunks_exact(ENTRY_WORDS).zip(writers) {
+        for (entry, (key, read)) in words.as_chunks::<ENTRY_WORDS>().0.iter().zip(writers) {
             entry[0].store(*key, Ordering::Relaxed);
             entry[1].store(*read, Ordering::Relaxed);
         }
@@ -113,8 +113,8 @@ impl AckTable {
     /// The `acked` word of the writer with this `key`. The entry is at `index`, unless the last rebuild of the table
     /// failed.
     fn entry<'a>(&self, arena: &'a impl BlockAllocator, key: u64, index: usize) -> Option<&'a AtomicU64> {
-        let mut entries = arena.words(self.block?).chunks_exact(ENTRY_WORDS);
-        let own = |entry: &&[AtomicU64]| entry[0].load(Ordering::Relaxed) == key;
+        let mut entries = arena.words(self.block?).as_chunks().0.iter();
+        let own = |entry: &&[AtomicU64; ENTRY_WORDS]| entry[0].load(Ordering::Relaxed) == key;
         entries.clone().nth(index).filter(own).or_else(|| entries.find(own)).map(|entry| &entry[1])
     }
 
@@ -138,8 +138,8 @@ fn read_by_with<S: Strength>(segments: &dyn Segments, desc_word: &AtomicU64, key
     let desc = RingDesc::checked(word).filter(|desc| desc.stride() == LINE && desc.capacity() <= MAX_LINES)?;
     let count = usize::try_from(desc.capacity()).ok()?.checked_mul(LINE / 8)?;
     let words = segments.words(desc.segment(), desc.offset(), count)?;
-    let own = |entry: &&[AtomicU64]| entry[0].load(Ordering::Relaxed) == key;
-    let read = words.chunks_exact(ENTRY_WORDS).find(own).map_or(0, |entry| acked(&entry[1]));
+    let own = |entry: &&[AtomicU64; ENTRY_WORDS]| entry[0].load(Ordering::Relaxed) == key;
+    let read = words.as_chunks().0.iter().find(own).map_or(0, |entry| acked(&entry[1]));
     S::after_read();
     (desc_word.load(Ordering::Relaxed) == word).then_some(read)
 }

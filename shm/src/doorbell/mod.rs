@@ -83,5 +83,5 @@ mod tests;
 mod word;
 
 pub use parking::{Parked, Parking};
-pub use set::{DoorbellId, Doorbells, DOORBELLS};
+pub use set::{DOORBELLS, DoorbellId, Doorbells};
 pub use word::{Doorbell, PARKED};

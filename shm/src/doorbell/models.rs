@@ -1,9 +1,9 @@
 //! Models of doorbells: no thread stays asleep when there is work for it.
 
 use super::parking::{Full, Strength};
-use super::{Doorbell, DoorbellId, Doorbells, Parking, DOORBELLS, PARKED};
+use super::{DOORBELLS, Doorbell, DoorbellId, Doorbells, PARKED, Parking};
 use crate::model;
-use crate::sync::{explore, fence, thread, Arc, AtomicU32, Ordering, Witness};
+use crate::sync::{Arc, AtomicU32, Ordering, Witness, explore, fence, thread};
 
 const ASLEEP: &str = "the waiter sleeps and nobody wakes it";
 

@@ -3,7 +3,7 @@
 
 use super::word::Doorbell;
 use crate::futex::{self, Deadline, WaitEnd};
-use crate::sync::{fence, AtomicU32, Mutex, Ordering};
+use crate::sync::{AtomicU32, Mutex, Ordering, fence};
 
 /// The bit of the count that is set while the last thread to leave clears PARKED.
 const DISARMING: u32 = 1 << 31;

@@ -11,7 +11,7 @@
 //! waiter sees the work.
 
 use super::word::Doorbell;
-use crate::sync::{fence, AtomicU32, Ordering};
+use crate::sync::{AtomicU32, Ordering, fence};
 use std::sync::atomic::AtomicU8;
 
 /// How many doorbells a context has. They fill a cache line.

@@ -1,5 +1,5 @@
 use super::word::{ONE_RING, RUNG};
-use super::{Doorbell, Parking, PARKED};
+use super::{Doorbell, PARKED, Parking};
 use crate::futex::{Deadline, WaitEnd};
 use crate::sync::{AtomicU32, Ordering};
 use shoal_test_support::watchdog;

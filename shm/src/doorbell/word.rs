@@ -6,7 +6,7 @@
 
 use crate::crash_point;
 use crate::futex;
-use crate::sync::{fence, AtomicU32, Ordering};
+use crate::sync::{AtomicU32, Ordering, fence};
 
 /// Bit 0 of a doorbell word: a thread sleeps here, or is about to.
 pub const PARKED: u32 = 1;

@@ -1,9 +1,9 @@
 //! Models: a reader finds the end of a stream or of a day (a session within a stream) only after its last sample, and
 //! does not miss it.
 
-use super::{days, end_day_with, end_of, finish, last, Full, Strength, WORDS};
+use super::{Full, Strength, WORDS, days, end_day_with, end_of, finish, last};
 use crate::model;
-use crate::sync::{fence, thread, Arc, AtomicU64, Ordering};
+use crate::sync::{Arc, AtomicU64, Ordering, fence, thread};
 use crate::unread::{mark, take_pending};
 
 const BIT: u64 = 4;

@@ -1,8 +1,8 @@
 //! Sleeping on several words at once.
 
 use super::deadline::Deadline;
-use super::one::{end_of, wait, WaitEnd};
-use crate::sync::{address, AtomicU32, Ordering};
+use super::one::{WaitEnd, end_of, wait};
+use crate::sync::{AtomicU32, Ordering, address};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 

@@ -11,6 +11,6 @@ mod one;
 #[cfg(test)]
 mod tests;
 
-pub use deadline::{coarse_monotonic_nanos, coarse_wall_nanos, Deadline};
+pub use deadline::{Deadline, coarse_monotonic_nanos, coarse_wall_nanos};
 pub use many::wait_any;
-pub use one::{wait, wake_all, WaitEnd};
+pub use one::{WaitEnd, wait, wake_all};

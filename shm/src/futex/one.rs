@@ -1,7 +1,7 @@
 //! Sleeping on one word, and waking whoever sleeps there.
 
 use super::deadline::Deadline;
-use crate::sync::{address, AtomicU32};
+use crate::sync::{AtomicU32, address};
 
 /// How a sleep ended. In every case the caller must check its condition again, because the kernel may also wake a
 /// thread spuriously.

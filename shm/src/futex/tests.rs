@@ -1,8 +1,8 @@
 use super::many::poll_words;
-use super::{wait, wait_any, wake_all, Deadline, WaitEnd};
+use super::{Deadline, WaitEnd, wait, wait_any, wake_all};
 use crate::sync::{AtomicU32, Ordering};
 use crate::testing::domain;
-use shoal_test_support::{watchdog, TempDir};
+use shoal_test_support::{TempDir, watchdog};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -62,11 +62,7 @@ fn any_of_several_words_wakes() {
             let words = words.clone();
             std::thread::spawn(move || {
                 let both = [(&words[0], 0), (&words[1], 0)];
-                if turns {
-                    poll_words(&both, None)
-                } else {
-                    wait_any(&both, None)
-                }
+                if turns { poll_words(&both, None) } else { wait_any(&both, None) }
             })
         };
         words[1].store(1, Ordering::Relaxed);

@@ -2,8 +2,8 @@
 //! writer finds what a thread announces in any of them. The models of how chunks are used again are in
 //! `ring/models/memory.rs`.
 
-use super::{scan, HazardTable};
-use crate::sync::{explore, thread, AtomicU64};
+use super::{HazardTable, scan};
+use crate::sync::{AtomicU64, explore, thread};
 use std::sync::Arc;
 
 struct Table(Vec<AtomicU64>);

@@ -1,8 +1,8 @@
 //! A lock file, of which single bytes are locked.
 
-use super::fork::{borrowed, Guarded};
+use super::fork::{Guarded, borrowed};
 use crate::segment::sys::{fcntl, lock_request};
-use crate::segment::{reopen, DomainDir, OpenError};
+use crate::segment::{DomainDir, OpenError, reopen};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::ops::Range;

@@ -16,12 +16,13 @@
 
 use crate::segment::sys::unlock_all;
 use crate::sync::mutex::{Mutex, MutexGuard};
+use parking_lot::lock_api::GuardNoSend;
 use std::fs::File;
 use std::io;
 use std::ops::{Deref, DerefMut};
 use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
-use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 use std::sync::Once;
+use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 
 /// How many lock files one process may have open. A context has up to six lock files open.
 const MAX_LOCK_FILES: usize = 2560;
@@ -157,7 +158,7 @@ extern "C" fn prepare() {
 
 extern "C" fn parent() {
     // SAFETY: `prepare` has locked `FORK_LOCK` in this thread, and has forgotten the guard.
-    unsafe { FORK_LOCK.force_unlock() };
+    unsafe { FORK_LOCK.force_unlock(GuardNoSend::new()) };
 }
 
 extern "C" fn child() {
@@ -171,5 +172,5 @@ extern "C" fn child() {
     }
     GENERATION.fetch_add(1, Ordering::Relaxed);
     // SAFETY: this thread is the copy of the one in which `prepare` has locked `FORK_LOCK`.
-    unsafe { FORK_LOCK.force_unlock() };
+    unsafe { FORK_LOCK.force_unlock(GuardNoSend::new()) };
 }

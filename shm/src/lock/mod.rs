@@ -16,4 +16,4 @@ mod fork;
 mod tests;
 
 pub use file::LockFile;
-pub use fork::{fork_generation, has_forked_since, ForkSafe};
+pub use fork::{ForkSafe, fork_generation, has_forked_since};

@@ -1,7 +1,7 @@
-use super::{fork_generation, ForkSafe, LockFile};
+use super::{ForkSafe, LockFile, fork_generation};
 use crate::segment::{Access, DomainDir};
 use crate::testing::{domain, role, role_root};
-use shoal_test_support::{listen, say, watchdog, Process, TempDir};
+use shoal_test_support::{Process, TempDir, listen, say, watchdog};
 use std::io::{Read, Write};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -171,13 +171,15 @@ fn sharer_role() {
     // The first use installs the fork handlers.
     drop(SHARED.lock());
     // This thread holds the value nearly all the time.
-    std::thread::spawn(|| loop {
-        let mut shared = SHARED.lock();
-        for _ in 0..10_000 {
-            *shared = std::hint::black_box(*shared).wrapping_add(1);
+    std::thread::spawn(|| {
+        loop {
+            let mut shared = SHARED.lock();
+            for _ in 0..10_000 {
+                *shared = std::hint::black_box(*shared).wrapping_add(1);
+            }
+            drop(shared);
+            std::thread::yield_now();
         }
-        drop(shared);
-        std::thread::yield_now();
     });
     for _ in 0..200 {
         // SAFETY: the child takes the lock and ends, and returns to no test harness.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model;
-use crate::sync::{thread, Arc, Witness};
+use crate::sync::{Arc, Witness, thread};
 
 struct NotGiven;
 impl Strength for NotGiven {

@@ -28,7 +28,7 @@ use std::ops::Range;
 use crate::crash_point;
 use crate::hazard::{Announcement, HazardSlot};
 use crate::ring::ChunkRef;
-use crate::sync::{fence, AtomicU64, Ordering};
+use crate::sync::{AtomicU64, Ordering, fence};
 
 /// How many words a writer needs. They start as zeros.
 pub const WORDS: usize = 4;

@@ -3,9 +3,9 @@
 //! The writer is the first thread. A reader that ran first would find nothing open, and loom would try no other order.
 
 use super::*;
-use crate::hazard::{scan, HazardTable};
+use crate::hazard::{HazardTable, scan};
 use crate::model;
-use crate::sync::{thread, Arc, Witness};
+use crate::sync::{Arc, Witness, thread};
 
 const OWNER: u16 = 7;
 const WRONG: &str = "the copy is not the array of its sample";

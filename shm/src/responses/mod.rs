@@ -13,8 +13,8 @@
 
 use crate::arena::{AllocError, Block};
 use crate::crash_point;
-use crate::ring::{clamp_head, BlockAllocator, RingDesc, Segments};
-use crate::sync::{fence, AtomicU64, Ordering};
+use crate::ring::{BlockAllocator, RingDesc, Segments, clamp_head};
+use crate::sync::{AtomicU64, Ordering, fence};
 
 const ENTRY_BYTES: usize = 64;
 const ENTRY_WORDS: usize = ENTRY_BYTES / 8;

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::model;
-use crate::sync::{thread, Arc};
+use crate::sync::{Arc, thread};
 use crate::testing::memory::FixedArena;
 
 const LAST: [u8; 16] = [7; 16];

@@ -27,11 +27,7 @@ impl Segments for Moving {
             return self.new.get(..count);
         }
         self.name.store(descriptor(2), Ordering::Release);
-        if self.unlinked {
-            None
-        } else {
-            self.old.get(..count)
-        }
+        if self.unlinked { None } else { self.old.get(..count) }
     }
 
     fn bytes(&self, _: u16, _: u64, _: usize) -> Option<crate::ring::Payload<'_>> {

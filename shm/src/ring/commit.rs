@@ -4,9 +4,9 @@
 
 use super::memory::BlockAllocator;
 use super::reservation::Reservation;
-use super::slot::{committed, writing, Header, Slot, SlotMeta};
+use super::slot::{Header, Slot, SlotMeta, committed, writing};
 use super::strength::Strength;
-use super::writer::{chunk_ref, too_large, Writer};
+use super::writer::{Writer, chunk_ref, too_large};
 use crate::arena::AllocError;
 use crate::crash_point;
 use crate::sync::{AtomicU64, Ordering};
@@ -127,10 +127,9 @@ impl Slot<'_> {
 /// Stores bytes as words, and pads the last word with zeros. Bytes that do not fit into `words` are dropped.
 #[inline(always)]
 fn store_bytes(words: &[AtomicU64], bytes: &[u8]) {
-    let whole = bytes.chunks_exact(8);
-    let rest = whole.remainder();
+    let (whole, rest) = bytes.as_chunks();
     for (word, eight) in words.iter().zip(whole) {
-        word.store(u64::from_ne_bytes(eight.try_into().unwrap_or_default()), Ordering::Relaxed);
+        word.store(u64::from_ne_bytes(*eight), Ordering::Relaxed);
     }
     if rest.is_empty() {
         return;

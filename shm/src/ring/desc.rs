@@ -18,7 +18,7 @@ impl RingDesc {
     /// does not fit. Only the low ten bits of `generation` are kept.
     pub fn pack(segment: u16, offset: u64, log2_capacity: u32, stride: usize, generation: u64) -> Option<RingDesc> {
         let (line, lines) = (offset / LINE, stride as u64 / LINE);
-        let aligned = offset % LINE == 0 && stride as u64 % LINE == 0;
+        let aligned = offset.is_multiple_of(LINE) && (stride as u64).is_multiple_of(LINE);
         if !aligned || line >= 1 << 28 || log2_capacity > 31 || !(1..=31).contains(&lines) {
             return None;
         }
@@ -96,7 +96,7 @@ impl ChunkRef {
     #[inline]
     pub fn pack(segment: u16, offset: u64) -> Option<ChunkRef> {
         let line = offset / LINE;
-        let fits = offset % LINE == 0 && line < CHUNK_VALID;
+        let fits = offset.is_multiple_of(LINE) && line < CHUNK_VALID;
         fits.then_some(ChunkRef(u64::from(segment) << 32 | CHUNK_VALID | line))
     }
 

@@ -4,12 +4,12 @@
 use super::desc::RingDesc;
 use super::memory::BlockAllocator;
 use super::region::Region;
-use super::slot::{left_behind, Slot};
+use super::slot::{Slot, left_behind};
 use super::strength::Strength;
-use super::writer::{too_large, Writer};
+use super::writer::{Writer, too_large};
 use crate::arena::AllocError;
 use crate::crash_point;
-use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
+use crate::sync::{AtomicU64, EXHAUSTIVE, Ordering};
 
 /// How many slots a ring's first region has, as a power of two. Models keep it small.
 pub(super) const FIRST_LOG2: u32 = if EXHAUSTIVE { 1 } else { 2 };
@@ -36,11 +36,7 @@ impl<S: Strength> Writer<S> {
     /// How many bytes [`make_room`](Self::make_room) would allocate.
     #[inline]
     pub fn growth(&self) -> u64 {
-        if self.is_full() {
-            (self.stride as u64) << self.next_log2_capacity()
-        } else {
-            0
-        }
+        if self.is_full() { (self.stride as u64) << self.next_log2_capacity() } else { 0 }
     }
 
     /// Moves the ring to the smallest region with room for the kept samples and the next one, if that is smaller.

@@ -1,7 +1,7 @@
 //! How the writer of a ring or of a table gets memory.
 
 use crate::arena::{AllocError, Arena, Block, Cache};
-use crate::offer::{Sample, LARGE};
+use crate::offer::{LARGE, Sample};
 use crate::segment::Segment;
 use crate::sync::AtomicU64;
 use std::sync::Arc;

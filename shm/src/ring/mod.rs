@@ -113,16 +113,16 @@ mod slot;
 mod strength;
 mod writer;
 
-pub use desc::{ChunkRef, RingDesc, MAX_STRIDE};
+pub use desc::{ChunkRef, MAX_STRIDE, RingDesc};
 pub use heads::{clamp_head, generation_after_commit, head_after_registering, heads_at_once, newest};
 pub use memory::BlockAllocator;
 pub(crate) use offering::retire_for_owner;
 pub use payload::{InlineBuf, Loan, Payload};
-pub use reader::{copy_start, preview, read, read_loan, read_meta, read_size, Preview, ReadError, Segments};
+pub use reader::{Preview, ReadError, Segments, copy_start, preview, read, read_loan, read_meta, read_size};
 pub use reservation::{Body, Reservation};
-pub use slot::{SlotMeta, HEADER, MAX_SEQUENCE};
+pub use slot::{HEADER, MAX_SEQUENCE, SlotMeta};
 pub use strength::{Full, Strength};
-pub use writer::{Writer, MAX_WINDOW};
+pub use writer::{MAX_WINDOW, Writer};
 
 #[cfg(test)]
 mod models;

@@ -3,7 +3,7 @@
 use super::memory::BlockAllocator;
 use super::slot::{committed, retired};
 use super::strength::Strength;
-use super::writer::{chunk_ref, Writer};
+use super::writer::{Writer, chunk_ref};
 use crate::offer::{Location, Route, Sample};
 use crate::sync::{AtomicU64, Ordering};
 

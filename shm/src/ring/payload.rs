@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 
 use super::desc::ChunkRef;
-use super::slot::{SlotMeta, MAX_INLINE_WORDS};
+use super::slot::{MAX_INLINE_WORDS, SlotMeta};
 use crate::hazard::{HazardSlot, HazardTicket};
 use crate::segment::{Segment, View};
 

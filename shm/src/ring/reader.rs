@@ -9,7 +9,7 @@
 use super::desc::{ChunkRef, RingDesc};
 use super::payload::{Buffer, InlineBuf, Loan, LoanedBody, Payload};
 use super::slot::{
-    classify, committed, retired, BodyLocation, Header, Slot, SlotMeta, SlotStatus, HEADER, MAX_SEQUENCE,
+    BodyLocation, HEADER, Header, MAX_SEQUENCE, Slot, SlotMeta, SlotStatus, classify, committed, retired,
 };
 use super::strength::{Full, Strength};
 use crate::arena::Arena;
@@ -166,7 +166,8 @@ impl<'a> SlotLookup<'a> {
                 // Copy two words per iteration, because the compiler does not unroll a loop of atomic loads. The body
                 // of a slot has an even number of words, so rounding up stays inside it.
                 let count = len.div_ceil(16) * 2;
-                for (to, from) in buf.room(count).chunks_exact_mut(2).zip(self.slot.body[..count].chunks_exact(2)) {
+                let (pairs, _) = self.slot.body[..count].as_chunks::<2>();
+                for (to, from) in buf.room(count).as_chunks_mut::<2>().0.iter_mut().zip(pairs) {
                     to[0] = from[0].load(Ordering::Relaxed);
                     to[1] = from[1].load(Ordering::Relaxed);
                 }
@@ -206,11 +207,7 @@ impl<'a> SlotLookup<'a> {
 #[cold]
 fn unless_moved<S: Strength>(desc: &AtomicU64, word: u64, answer: ReadError) -> Miss {
     S::slot_read();
-    if desc.load(Ordering::Relaxed) == word {
-        Miss::Final(answer)
-    } else {
-        Miss::Moved
-    }
+    if desc.load(Ordering::Relaxed) == word { Miss::Final(answer) } else { Miss::Moved }
 }
 
 /// Repeats `attempt` until the ring does not move during it.

@@ -1,7 +1,7 @@
 //! The memory that holds the slots of a ring, as its writer sees it.
 
 use super::memory::BlockAllocator;
-use super::slot::{Slot, HEADER_WORDS};
+use super::slot::{HEADER_WORDS, Slot};
 use crate::arena::Block;
 use crate::segment::Segment;
 use crate::sync::AtomicU64;

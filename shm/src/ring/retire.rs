@@ -3,7 +3,7 @@
 
 use super::memory::BlockAllocator;
 use super::strength::Strength;
-use super::writer::{chunk_ref, Writer};
+use super::writer::{Writer, chunk_ref};
 use crate::arena::Block;
 use crate::crash_point;
 use crate::sync::{AtomicU64, Ordering};

@@ -5,7 +5,7 @@
 //!
 //! A slot's state word is a seqlock, which is odd while the writer changes the slot's other words.
 
-use crate::sync::{fence, Ordering};
+use crate::sync::{Ordering, fence};
 
 /// The fences and memory orders of the ring. The defaults are the correct ones, and only loom models override them.
 pub trait Strength {

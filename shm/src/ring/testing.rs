@@ -3,9 +3,9 @@
 
 use super::desc::ChunkRef;
 use super::slot::SlotMeta;
-use super::{read, BlockAllocator, InlineBuf, Payload, ReadError, Segments, Writer};
+use super::{BlockAllocator, InlineBuf, Payload, ReadError, Segments, Writer, read};
 use crate::arena::{AllocError, Block};
-use crate::hazard::{scan, scan_with, HazardTable};
+use crate::hazard::{HazardTable, scan, scan_with};
 use crate::segment::{DomainDir, Segment, View};
 use crate::sync::{AtomicU64, Ordering, Witness};
 use std::sync::Arc;

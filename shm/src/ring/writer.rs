@@ -2,7 +2,7 @@
 
 use super::desc::{ChunkRef, LINE, MAX_STRIDE};
 use super::region::Region;
-use super::slot::{Header, Slot, SlotMeta, HEADER};
+use super::slot::{HEADER, Header, Slot, SlotMeta};
 use super::strength::{Full, Strength};
 use crate::arena::{AllocError, Block};
 use std::collections::VecDeque;

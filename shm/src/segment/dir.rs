@@ -5,14 +5,14 @@
 mod on_disk;
 mod parent;
 
-use super::access::{Access, Sharing, ATTEMPTS};
+use super::access::{ATTEMPTS, Access, Sharing};
 use super::error::{DirError, OpenError};
 use super::level::{self, enter, not_opened, verify};
 use super::sys;
 use parent::Root;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
-use std::os::unix::fs::{fchown, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// The open directory of a domain, whose owner and permissions were checked. This process opens all files through the

@@ -7,7 +7,9 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum DirError {
     /// The domain's name cannot be a directory name.
-    #[error("'{name}' cannot be the name of a domain directory: use letters, digits, '.', '-' and '_', at most 200 of them, and no leading '.'")]
+    #[error(
+        "'{name}' cannot be the name of a domain directory: use letters, digits, '.', '-' and '_', at most 200 of them, and no leading '.'"
+    )]
     BadName {
         /// The name that was refused.
         name: String,
@@ -25,7 +27,9 @@ pub enum DirError {
         path: PathBuf,
     },
     /// The directory belongs to another user or group than it should.
-    #[error("{path} belongs to {owner}, but this process runs as {me}: run all nodes of a domain as one user, open the domain to a group (SHOAL_GROUP), or choose another SHOAL_DIR")]
+    #[error(
+        "{path} belongs to {owner}, but this process runs as {me}: run all nodes of a domain as one user, open the domain to a group (SHOAL_GROUP), or choose another SHOAL_DIR"
+    )]
     NotOwner {
         /// The directory.
         path: PathBuf,
@@ -35,7 +39,9 @@ pub enum DirError {
         me: String,
     },
     /// The domain is open to a group that this process is not in.
-    #[error("{path} is for group {gid} (SHOAL_GROUP), which this process is not in ({source}): add its user to the group and log in again")]
+    #[error(
+        "{path} is for group {gid} (SHOAL_GROUP), which this process is not in ({source}): add its user to the group and log in again"
+    )]
     NotMember {
         /// The directory.
         path: PathBuf,
@@ -45,7 +51,9 @@ pub enum DirError {
         source: io::Error,
     },
     /// The group has no number of its own in this process's user namespace.
-    #[error("SHOAL_GROUP={gid} names no group in this process's user namespace: give the number that the group has inside the container, as `id` shows it there (in a rootless container, your own group is usually 0)")]
+    #[error(
+        "SHOAL_GROUP={gid} names no group in this process's user namespace: give the number that the group has inside the container, as `id` shows it there (in a rootless container, your own group is usually 0)"
+    )]
     UnmappedGroup {
         /// The number that was given.
         gid: u32,
@@ -130,7 +138,9 @@ fn remedy(error: &io::Error, usual: &'static str) -> &'static str {
 #[derive(Debug, thiserror::Error)]
 pub enum CreateError {
     /// The file system is full, or this user's quota is.
-    #[error("no room for {needed} bytes of {what} in {path} ({source}): free space there, or make the file system larger (a container needs e.g. --shm-size=1g)")]
+    #[error(
+        "no room for {needed} bytes of {what} in {path} ({source}): free space there, or make the file system larger (a container needs e.g. --shm-size=1g)"
+    )]
     NoSpace {
         /// Bytes that were asked for.
         needed: u64,

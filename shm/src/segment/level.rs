@@ -2,12 +2,12 @@
 //!
 //! A new directory is made under a temporary name, and renamed once its owner and mode are right.
 
-use super::access::{Access, ATTEMPTS};
+use super::access::{ATTEMPTS, Access};
 use super::error::DirError;
 use super::sys;
 use std::fs::{File, Metadata, Permissions};
 use std::io;
-use std::os::unix::fs::{fchown, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// Opens a directory in `base` and checks it. Creates it if it is missing.
@@ -110,11 +110,7 @@ fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<
 /// setgid bit, so it can have its final permissions at once.
 fn initial_mode(base: &File, access: Access) -> u32 {
     let is_inherited = |found: Metadata| found.mode() & libc::S_ISGID != 0 && access == Access::Group(found.gid());
-    if base.metadata().is_ok_and(is_inherited) {
-        0o770
-    } else {
-        0o700
-    }
+    if base.metadata().is_ok_and(is_inherited) { 0o770 } else { 0o700 }
 }
 
 fn set_group_and_mode(base: &File, temporary: &str, access: Access) -> io::Result<()> {

@@ -28,11 +28,11 @@ pub(crate) mod tests;
 mod view;
 
 pub use access::Access;
-pub use dir::{mount_namespace, DomainDir};
-pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
+pub use dir::{DomainDir, mount_namespace};
+pub use error::{CreateError, DirError, OpenError, REMOVED, with_remedy};
 pub use fault::has_lost_pages;
 pub use owned::Segment;
 pub use snapshot::Snapshot;
 pub use socket::{receive_files, send_files};
-pub use sys::{reopen, Space};
+pub use sys::{Space, reopen};
 pub use view::View;

@@ -6,7 +6,7 @@ use super::dir::DomainDir;
 use super::error::{CreateError, OpenError};
 use super::map::Mapping;
 use super::sys::{self, Protection};
-use crate::sync::{words_at, AtomicU64, HeapWords};
+use crate::sync::{AtomicU64, HeapWords, words_at};
 use std::fs::{File, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -208,7 +208,9 @@ impl Segment {
     pub fn words(&self, off: usize, n: usize) -> Option<&[AtomicU64]> {
         let bytes = n.checked_mul(8)?;
         match &self.memory {
-            SegmentMemory::Heap(heap) if off % 8 == 0 => heap.words().get(off / 8..(off.checked_add(bytes)?) / 8),
+            SegmentMemory::Heap(heap) if off.is_multiple_of(8) => {
+                heap.words().get(off / 8..(off.checked_add(bytes)?) / 8)
+            }
             SegmentMemory::Heap(_) => None,
             SegmentMemory::Mapped { .. } => {
                 let at = self.bytes_mut_ptr(off, bytes)?;

@@ -1,8 +1,8 @@
 use super::{Access, CreateError, DirError, DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
-use shoal_test_support::{isolated, may, watchdog, Right, TempDir};
+use shoal_test_support::{Right, TempDir, isolated, may, watchdog};
 use std::fs::Permissions;
-use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use super::error::OpenError;
 use super::fault::has_lost_pages;
 use super::map::Mapping;
 use super::sys::Protection;
-use crate::sync::{words_at, AtomicU64};
+use crate::sync::{AtomicU64, words_at};
 use std::fs::{File, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Backoff: waiting for another thread that needs only a moment, but cannot wake the waiter.
 
-use super::atomics::{thread, EXHAUSTIVE};
+use super::atomics::{EXHAUSTIVE, thread};
 use std::time::Duration;
 
 /// The first pause. The timer of a much shorter one can expire before the kernel has switched threads.

@@ -58,7 +58,7 @@ impl CachedFlags {
 mod models {
     use super::*;
     use crate::model;
-    use crate::sync::{thread, Arc, Mutex};
+    use crate::sync::{Arc, Mutex, thread};
 
     /// A flag is set as of generation 1. Two threads refresh and read it at once.
     fn two_that_refresh(seen: Ordering) {

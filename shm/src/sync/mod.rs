@@ -22,4 +22,4 @@ pub use atomics::*;
 pub use backoff::Backoff;
 pub use cached_flags::CachedFlags;
 pub use model::{Model, Twin};
-pub use mutex::{is_real_time_thread_blocked, SelfDeadlock};
+pub use mutex::{SelfDeadlock, is_real_time_thread_blocked};

@@ -19,7 +19,7 @@
 //!
 //! Keep a model to two or three threads and bounded waits. Use a `Witness` for the memory that the edge protects.
 
-use super::atomics::{explore, refute, EXHAUSTIVE};
+use super::atomics::{EXHAUSTIVE, explore, refute};
 
 /// A scene with a weakened protocol.
 pub struct Twin {

@@ -10,8 +10,8 @@
 //! The thread stores an event and then the count. An observer loads the count, the events, and the count again, and
 //! discards the events that the thread may have overwritten by then. A thread that dies in between loses one event.
 
-use super::event::{Stall, MIN_DIFFERENCE};
-use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
+use super::event::{MIN_DIFFERENCE, Stall};
+use crate::sync::{AtomicU64, EXHAUSTIVE, Ordering};
 
 const THREAD: usize = 0;
 const COUNT: usize = 1;
@@ -102,7 +102,7 @@ impl Lane<'_> {
 mod models {
     use super::*;
     use crate::model;
-    use crate::sync::{thread, Arc};
+    use crate::sync::{Arc, thread};
 
     const WRONG: &str = "the observer has got an event under another number";
 

@@ -4,7 +4,7 @@
 
 use super::event::{Event, Stall};
 use super::lane::{Lane, WORDS};
-use super::writer::{file_name, LANE_BYTES, MAX_LANES};
+use super::writer::{LANE_BYTES, MAX_LANES, file_name};
 use crate::futex::Deadline;
 use crate::segment::{DomainDir, View};
 

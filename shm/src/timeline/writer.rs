@@ -5,8 +5,8 @@
 //! variable of a shared library. The table has std's atomics and needs no memory ordering: only the thread that has
 //! claimed an entry uses the entry's lane.
 
-use std::sync::atomic::{compiler_fence, AtomicPtr, AtomicUsize, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering, compiler_fence};
 
 use super::event::{Event, Step};
 use super::lane::{Lane, WORDS};

@@ -5,7 +5,7 @@
 use super::{Full, Strength, Turn, TurnCell, TurnEnd};
 use crate::doorbell::Doorbell;
 use crate::model;
-use crate::sync::{thread, Arc, AtomicU32, AtomicU64, Ordering, Witness};
+use crate::sync::{Arc, AtomicU32, AtomicU64, Ordering, Witness, thread};
 
 #[derive(Default)]
 struct Scene {

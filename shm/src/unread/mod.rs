@@ -40,7 +40,7 @@ mod watermarks;
 pub use watermarks::Watermarks;
 
 use crate::crash_point;
-use crate::sync::{fence, AtomicBool, AtomicU64, Ordering};
+use crate::sync::{AtomicBool, AtomicU64, Ordering, fence};
 
 /// The bit of a writer's class. `slot` is the index of its slot in the registry.
 #[inline]

@@ -1,9 +1,9 @@
 //! Models of the unread mask: a writer that leaves never frees a sample that a reader has not read, and a reader misses
 //! none. The mask has one bit for each class (group of writers), which a writer sets to mark a new sample.
 
-use super::{drained_with, finish_with, idle_with, mark, take_with, Full, Strength};
+use super::{Full, Strength, drained_with, finish_with, idle_with, mark, take_with};
 use crate::model;
-use crate::sync::{fence, thread, AtomicBool, AtomicU64, Ordering, Witness};
+use crate::sync::{AtomicBool, AtomicU64, Ordering, Witness, fence, thread};
 use std::sync::Arc;
 
 /// Two writers of one class, and one reader. A witness is a word that represents a sample's memory: it is 1 when its

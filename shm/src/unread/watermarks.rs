@@ -19,7 +19,7 @@
 //! The copy is not in shared memory.
 
 use super::class_of;
-use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
+use crate::sync::{AtomicU64, EXHAUSTIVE, Ordering};
 
 /// The size of the copy. With more writers than this, several share an entry and overwrite each other.
 const ENTRIES: usize = if EXHAUSTIVE { 1 } else { 16 };
@@ -95,7 +95,7 @@ impl Watermarks {
 mod models {
     use super::*;
     use crate::model;
-    use crate::sync::{thread, Arc};
+    use crate::sync::{Arc, thread};
 
     const STALE: &str = "a wait takes the head of another topic's writer for a sample";
 

@@ -19,9 +19,9 @@
 
 use std::sync::{Arc, OnceLock};
 
-use crate::doorbell::{Doorbells, DOORBELLS};
+use crate::doorbell::{DOORBELLS, Doorbells};
 use crate::lock::fork_generation;
-use crate::sync::{fence, AtomicU32, AtomicU64, Backoff, Ordering};
+use crate::sync::{AtomicU32, AtomicU64, Backoff, Ordering, fence};
 use crate::timeline::Timeline;
 
 /// How many contexts of a process can register. A process cannot have more, because each context has several lock
@@ -294,10 +294,10 @@ impl RegisteredDoorbells {
 impl Drop for RegisteredDoorbells {
     fn drop(&mut self) {
         // A forked child has a new table, in which the slot may belong to another context.
-        if self.fork_generation == fork_generation() {
-            if let Some(slot) = self.slot {
-                process().leave(slot);
-            }
+        if self.fork_generation == fork_generation()
+            && let Some(slot) = self.slot
+        {
+            process().leave(slot);
         }
     }
 }

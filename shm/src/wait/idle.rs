@@ -72,7 +72,7 @@ impl IdleStamp {
 mod models {
     use super::*;
     use crate::model;
-    use crate::sync::{thread, Arc, AtomicBool};
+    use crate::sync::{Arc, AtomicBool, thread};
 
     const OUTDATED: &str = "a note holds although its item has changed";
     const EMPTY: &str = "a note holds, but has no value";

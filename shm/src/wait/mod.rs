@@ -18,9 +18,9 @@ mod signals;
 mod tests;
 mod trigger;
 
-pub use doorbells::{interruption, register_doorbells, wake, DoorbellTable, Interruption, RegisteredDoorbells};
+pub use doorbells::{DoorbellTable, Interruption, RegisteredDoorbells, interruption, register_doorbells, wake};
 pub use idle::{IdleStamp, Revision};
 pub use interrupt::{ArmError, Interrupt};
 pub use outcome::Outcome;
-pub use polling::{poll_until, usable_cpus, yield_unless_real_time, Scheduling};
+pub use polling::{Scheduling, poll_until, usable_cpus, yield_unless_real_time};
 pub use trigger::Trigger;

@@ -1,11 +1,11 @@
 //! Models of interruptions: no thread stays asleep, and nobody touches a doorbell that was taken out of the process's
 //! table of doorbells.
 
-use super::doorbells::{Full, Strength};
 use super::DoorbellTable;
+use super::doorbells::{Full, Strength};
 use crate::doorbell::Doorbell;
 use crate::model;
-use crate::sync::{fence, thread, Arc, AtomicU32, Ordering, Witness};
+use crate::sync::{Arc, AtomicU32, Ordering, Witness, fence, thread};
 
 const HANDLE: u64 = 7;
 const ASLEEP: &str = "the waiter sleeps through the interruption";

@@ -109,7 +109,7 @@ pub fn usable_cpus() -> usize {
 #[cfg(all(test, not(loom)))]
 mod tests {
     use super::*;
-    use shoal_test_support::{may, Right};
+    use shoal_test_support::{Right, may};
     use std::time::Duration;
 
     /// Whether the calling thread is allowed to poll.

@@ -3,10 +3,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::{register_doorbells, DoorbellTable, Interrupt};
-use crate::doorbell::{DoorbellId, Doorbells, Parking, DOORBELLS};
+use super::{DoorbellTable, Interrupt, register_doorbells};
+use crate::doorbell::{DOORBELLS, DoorbellId, Doorbells, Parking};
 use crate::futex::{Deadline, WaitEnd};
-use shoal_test_support::{may, watchdog, Right};
+use shoal_test_support::{Right, may, watchdog};
 
 /// The tests of this file share the interrupt flag and the signal handlers of the process, so they take turns.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use super::doorbells::wake_for_trigger;
 use crate::doorbell::DoorbellId;
-use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Backoff, Ordering};
+use crate::sync::{AtomicBool, AtomicU32, AtomicUsize, Backoff, Ordering, fence};
 use crate::timeline::Event;
 
 /// The longest time that [`Trigger::wait_for_fire_calls`] waits for a call of `fire` to return.
@@ -167,7 +167,7 @@ mod models {
     use super::*;
     use crate::doorbell::Doorbell;
     use crate::model;
-    use crate::sync::{thread, Arc};
+    use crate::sync::{Arc, thread};
 
     /// A thread waits in another context than the one that the trigger knew, while the trigger is fired.
     fn fire_against_move<S: Strength + 'static>() {

@@ -34,7 +34,7 @@
 //! All cells of a producer are in one file: `table.rs`.
 
 use crate::crash_point;
-use crate::sync::{fence, AtomicU64, Ordering};
+use crate::sync::{AtomicU64, Ordering, fence};
 
 #[cfg(test)]
 mod models;
@@ -42,7 +42,7 @@ mod table;
 #[cfg(all(test, not(loom)))]
 mod tests;
 
-pub use table::{Table, TableError, MAX_ITEMS};
+pub use table::{MAX_ITEMS, Table, TableError};
 
 /// How many words a cell has.
 pub const CELL_WORDS: usize = 2;

@@ -1,9 +1,9 @@
 //! Models of a work queue's cells (the two words with the state of one item): one consumer gets an item, one
 //! acknowledges it, and somebody notices the last acknowledgement.
 
-use super::{Cell, Claim, Clock, Full, ItemStatus, Member, Strength, CELL_WORDS, FREE, ITEM_SHIFT};
+use super::{CELL_WORDS, Cell, Claim, Clock, FREE, Full, ITEM_SHIFT, ItemStatus, Member, Strength};
 use crate::model;
-use crate::sync::{thread, Arc, AtomicU64, Ordering, Witness};
+use crate::sync::{Arc, AtomicU64, Ordering, Witness, thread};
 
 const ITEMS: usize = 2;
 

@@ -6,7 +6,7 @@
 //!     64   a cell of two words for each item of the window
 //! ```
 
-use super::{Cell, Clock, CELL_WORDS};
+use super::{CELL_WORDS, Cell, Clock};
 use crate::futex::Deadline;
 use crate::segment::{CreateError, DomainDir, OpenError, Segment};
 use crate::sync::{AtomicU64, Ordering};
@@ -115,11 +115,7 @@ impl Table {
         if let Some(cell) = self.cell(item) {
             cell.open(item);
         }
-        if self.segment.is_whole() {
-            Ok(())
-        } else {
-            Err(self.damaged())
-        }
+        if self.segment.is_whole() { Ok(()) } else { Err(self.damaged()) }
     }
 
     /// Checks that an item's cell has survived any truncation of the file.

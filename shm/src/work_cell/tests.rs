@@ -1,6 +1,6 @@
 //! Tests of claims, with consumers that act one after the other.
 
-use super::{Cell, Claim, Clock, ItemStatus, Member, CELL_WORDS};
+use super::{CELL_WORDS, Cell, Claim, Clock, ItemStatus, Member};
 use crate::sync::AtomicU64;
 
 const ITEMS: u64 = 16;

@@ -4,10 +4,9 @@
 //! data as the bytes say, and then uses it in every possible way. It must not panic, crash, run forever or use
 //! unlimited memory.
 //!
-//! Two engines run the same targets. With a nightly compiler, it is libFuzzer, guided by coverage and with the address
-//! sanitizer (`src/bin/guided.rs`). Otherwise it is a loop of random mutations (`src/bin/seeded.rs`, [`seeded`]). The
-//! normal tests run the second engine for a moment. They also run all inputs that have once found an error
-//! (`regressions`).
+//! Two engines run the same targets. One is libFuzzer, guided by coverage and with the address sanitizer
+//! (`src/bin/guided.rs`). The other is a loop of random mutations (`src/bin/seeded.rs`, [`seeded`]). The normal tests
+//! run the second engine for a moment. They also run all inputs that have once found an error (`regressions`).
 
 mod allocation;
 mod input;
@@ -15,7 +14,7 @@ mod mutate;
 pub mod seeded;
 mod targets;
 
-pub use targets::{Target, TARGETS};
+pub use targets::{TARGETS, Target};
 
 impl Target {
     /// Runs the target once.

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use shoal_test_support::watchdog;
 
-use crate::{mutate, Target};
+use crate::{Target, mutate};
 
 /// A run that takes longer than so many seconds counts as a hang, even on a busy machine.
 const PATIENCE: u64 = 300;

@@ -2,8 +2,8 @@
 
 use std::sync::Mutex;
 
-use shoal_fuzz::seeded::{regressions, Plan};
 use shoal_fuzz::TARGETS;
+use shoal_fuzz::seeded::{Plan, regressions};
 use shoal_test_support::sized;
 
 /// Lets one target run at a time, because memory is measured for the whole process.

@@ -1,8 +1,8 @@
 //! Kills thousands of processes, and checks that the others are not affected: `cargo xtask storm`.
 
 use clap::Parser;
-use nix::sched::{unshare, CloneFlags};
-use nix::sys::wait::{waitpid, WaitStatus};
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::wait::{WaitStatus, waitpid};
 use shoal_test_support::domain_root;
 use shoal_tests::{process, storm};
 use std::path::Path;
@@ -39,11 +39,7 @@ fn main() -> std::process::ExitCode {
         Ok(()) => apart(options),
         Err(error) => beside_others(options, error),
     };
-    if good {
-        std::process::ExitCode::SUCCESS
-    } else {
-        std::process::ExitCode::FAILURE
-    }
+    if good { std::process::ExitCode::SUCCESS } else { std::process::ExitCode::FAILURE }
 }
 
 /// Runs the storm in a PID namespace with its own `/dev/shm`. Nothing outside can be affected.
@@ -55,7 +51,8 @@ fn apart(options: storm::Options) -> bool {
         if let Err(error) = mounted {
             return i32::from(!beside_others(options, error));
         }
-        std::env::set_var("SHOAL_DIR", root);
+        // SAFETY: no other thread runs yet.
+        unsafe { std::env::set_var("SHOAL_DIR", root) };
         i32::from(!storm::run(options, root, true))
     });
     matches!(child.and_then(|child| waitpid(child, None)), Ok(WaitStatus::Exited(_, 0)))

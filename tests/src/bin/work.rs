@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use shoal_tests::own::in_own_directory;
-use shoal_tests::work::{run, Options, MAX_ITEMS};
+use shoal_tests::work::{MAX_ITEMS, Options, run};
 
 #[derive(Parser)]
 #[command(about = "Kill and stop the consumers of a work queue, and check that each item is acknowledged once")]

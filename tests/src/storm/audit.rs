@@ -2,7 +2,7 @@
 
 use super::board::Board;
 use super::survivors::LARGE;
-use super::talk::{streams, DOMAIN};
+use super::talk::{DOMAIN, streams};
 use shoal_registry::{Detail, JoinOptions, Kind, Observer, Registry};
 use shoal_shm::ring::RingDesc;
 use shoal_shm::segment::{Access, DomainDir};

@@ -2,8 +2,8 @@
 
 use crate::payload::Mark;
 use shoal_shm::crash::Action;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 /// How many victims can exist at a time, including stopped ones.
 pub const SLOTS: usize = 24;

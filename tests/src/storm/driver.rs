@@ -1,18 +1,18 @@
 //! The driver: it forks all other processes, kills victims and counts.
 
 use super::audit::Audit;
-use super::board::{observe, Board, Fault, Slot, SLOTS};
+use super::board::{Board, Fault, SLOTS, Slot, observe};
 use super::plan::{Options, Plan};
 use super::report::KillCounts;
 use super::survivors::SURVIVORS;
-use super::talk::{Talker, PATIENCE};
-use super::victims::{lonely_domain, VictimProcess, VICTIMS};
+use super::talk::{PATIENCE, Talker};
+use super::victims::{VICTIMS, VictimProcess, lonely_domain};
 use crate::{points, process};
 use indicatif::{ProgressBar, ProgressStyle};
 use nix::sys::signal::Signal;
-use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
-use shoal_test_support::{slowed, Rng};
+use shoal_test_support::{Rng, slowed};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! Plans how each victim dies.
 
-use super::board::{Board, Slot, MAX_POINTS, NONE};
+use super::board::{Board, MAX_POINTS, NONE, Slot};
 use super::victims::VICTIMS;
 use shoal_test_support::Rng;
 use std::sync::atomic::Ordering;

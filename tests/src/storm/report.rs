@@ -1,7 +1,7 @@
 //! Counts and prints the results of a storm.
 
 use super::audit::Audit;
-use super::board::{Board, Fault, FAULTS};
+use super::board::{Board, FAULTS, Fault};
 use super::plan::Options;
 use super::survivors::SURVIVORS;
 use super::victims::VICTIMS;
@@ -86,7 +86,10 @@ impl KillCounts {
         }
         let seconds = self.started.elapsed().as_secs_f64();
         let (kills, nested, ended, stops) = (self.kills(), self.nested, self.ended, self.stops);
-        println!("\n{kills} kills in {seconds:.0} s ({nested} in PID namespaces of their own), {stops} stops, {ended} normal ends; seed {}", options.seed);
+        println!(
+            "\n{kills} kills in {seconds:.0} s ({nested} in PID namespaces of their own), {stops} stops, {ended} normal ends; seed {}",
+            options.seed
+        );
         let rounds = SURVIVORS
             .iter()
             .zip(&board.rounds)

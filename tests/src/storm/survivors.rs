@@ -3,18 +3,18 @@
 
 use super::board::{Fault, ITEMS, STREAMS};
 use super::sequence::Sequence;
-use super::talk::{deep, deep_latched, streams, Talker, PATIENCE};
-use crate::payload::{mix, Mark};
+use super::talk::{PATIENCE, Talker, deep, deep_latched, streams};
+use crate::payload::{Mark, mix};
 use shoal_rmw::{
-    graph, Client, Context, ErrorKind, EventKind, Gid, Node, Outcome, Publisher, Qos, Subscription,
-    SubscriptionOptions, Waitable,
+    Client, Context, ErrorKind, EventKind, Gid, Node, Outcome, Publisher, Qos, Subscription, SubscriptionOptions,
+    Waitable, graph,
 };
 use shoal_test_fixtures::loans::fixed;
 use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::slowed;
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// A survivor: its name, its function, and whether it has a PID namespace of its own.
@@ -295,7 +295,7 @@ fn watcher(t: Talker, me: usize) {
             late_join(&t, &node);
         }
         let round = t.board.round(me);
-        if round % 16 == 0 {
+        if round.is_multiple_of(16) {
             while t.take(&watched).is_some() {}
         }
     }

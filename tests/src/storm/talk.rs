@@ -3,13 +3,13 @@
 use super::board::{Board, Fault, ITEMS};
 use crate::payload::{Mark, Message};
 use shoal_rmw::{
-    wait, Client, Context, ContextOptions, Discovery, Durability, ErrorKind, Node, Outcome, Publisher, Qos, Service,
-    ServiceInfo, Subscription, SubscriptionOptions, Waitable,
+    Client, Context, ContextOptions, Discovery, Durability, ErrorKind, Node, Outcome, Publisher, Qos, Service,
+    ServiceInfo, Subscription, SubscriptionOptions, Waitable, wait,
 };
 use shoal_test_fixtures::queues::keep_all;
 use shoal_test_fixtures::{bytes, bytes_type};
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The domain of all processes, except the victims that use a domain of their own.

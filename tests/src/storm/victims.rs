@@ -4,18 +4,18 @@ mod join;
 mod read;
 mod work;
 
-use super::board::{Board, Fault, Slot, SLOTS};
-use super::survivors::{stream_subscription, victims_service, ECHO, LARGE};
+use super::board::{Board, Fault, SLOTS, Slot};
+use super::survivors::{ECHO, LARGE, stream_subscription, victims_service};
 use super::talk::Talker;
-use crate::payload::{mix, Mark, Message};
+use crate::payload::{Mark, Message, mix};
 use shoal_rmw::{EventKind, GuardCondition, Liveliness, Publisher, Qos, Waitable};
-use shoal_test_fixtures::frames::{read_ahead, Frame, MIB};
+use shoal_test_fixtures::frames::{Frame, MIB, read_ahead};
 use shoal_test_fixtures::loans::fixed;
 use shoal_test_fixtures::queues::keep_all;
-use shoal_test_support::{slowed, Rng};
+use shoal_test_support::{Rng, slowed};
 use std::cell::RefCell;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// A kind of victim: its name and its function.
@@ -166,7 +166,7 @@ impl VictimProcess {
         let publisher = t.ok("create", Publisher::new(&node, "/v/lent", fixed(LARGE), Qos::default()));
         for _ in 0..64 {
             let at = t.ok("borrow", publisher.borrow_loan());
-            if self.random() % 4 == 0 {
+            if self.random().is_multiple_of(4) {
                 t.ok("give back", publisher.return_loan(at.as_ptr()));
                 continue;
             }

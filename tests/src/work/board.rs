@@ -1,6 +1,6 @@
 //! The options of a run, and the counters that its processes share.
 
-use std::sync::atomic::{AtomicU32, AtomicU64, AtomicU8};
+use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64};
 
 /// The highest number of items in a run.
 pub const MAX_ITEMS: usize = 1 << 20;

@@ -9,7 +9,7 @@ use crate::payload::mix;
 use crate::process::{die_with_parent, fork_into, shared, signal};
 use board::CONSUMERS;
 use nix::sys::signal::Signal;
-use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 use shoal_test_support::slowed;
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-pub use board::{Board, Options, MAX_ITEMS};
+pub use board::{Board, MAX_ITEMS, Options};
 
 /// How long a run may make no progress.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -1,10 +1,10 @@
 //! The producer and the consumers. Each exits with 0 if its checks passed.
 
 use super::board::Board;
-use crate::own::{ended, join, Number};
+use crate::own::{Number, ended, join};
 use crate::payload::mix;
 use shoal_rmw::{
-    wait_in, ErrorKind, InterruptMode, Outcome, Publisher, Result, Subscription, SubscriptionOptions, Waitable,
+    ErrorKind, InterruptMode, Outcome, Publisher, Result, Subscription, SubscriptionOptions, Waitable, wait_in,
 };
 use shoal_test_fixtures::bytes_type;
 use shoal_test_fixtures::queues::keep_all;

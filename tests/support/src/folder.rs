@@ -82,7 +82,8 @@ pub fn domain_root() -> &'static Path {
     ROOT.get_or_init(|| {
         assert!(std::env::var_os(IN_ROLE).is_none(), "a role uses the SHOAL_DIR of its parent");
         let root = TempDir::in_shared_memory();
-        std::env::set_var("SHOAL_DIR", root.path());
+        // SAFETY: a test gets its domain from here before it calls ROS. Rust code uses `std::env`, which locks.
+        unsafe { std::env::set_var("SHOAL_DIR", root.path()) };
         root
     })
 }

@@ -43,11 +43,11 @@ mod tests;
 mod time_limit;
 
 pub use fastrand::Rng;
-pub use folder::{domain_root, has_ample_shared_memory, mount, own_mounts, TempDir};
+pub use folder::{TempDir, domain_root, has_ample_shared_memory, mount, own_mounts};
 pub use janitor::supervised;
 pub use machine::Machine;
-pub use process::{children_of, run, through, Process};
-pub use rights::{may, privileged, Right};
+pub use process::{Process, children_of, run, through};
+pub use rights::{Right, may, privileged};
 pub use role::{isolated, isolated_with, listen, parameter, role, say};
-pub use size::{is_long_run, rounds, sized, tries_every_byte, FULL_SIZE};
+pub use size::{FULL_SIZE, is_long_run, rounds, sized, tries_every_byte};
 pub use time_limit::{patience, slowdown, slowed, until, watchdog};

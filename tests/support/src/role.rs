@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::sync::OnceLock;
 
 use crate::janitor::supervised;
-use crate::process::{run, MARK};
+use crate::process::{MARK, run};
 use crate::time_limit::watchdog;
 
 /// The name of the test that a process runs for [`isolated`].

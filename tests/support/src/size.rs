@@ -19,11 +19,7 @@ pub fn is_long_run() -> bool {
 /// `full` in the gate and in longer runs, and otherwise `small`. The small size has to reach every case that the test
 /// asserts. The full size adds the chance of rare interleavings.
 pub fn sized<T>(small: T, full: T) -> T {
-    if variable(FULL_SIZE).is_some() || is_long_run() {
-        full
-    } else {
-        small
-    }
+    if variable(FULL_SIZE).is_some() || is_long_run() { full } else { small }
 }
 
 /// The rounds of a random test: `SHOAL_ROUNDS` if it is set, and otherwise `usual` times `SHOAL_TEST_SCALE`.

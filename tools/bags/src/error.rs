@@ -202,7 +202,7 @@ pub enum Error {
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// Returns a function that wraps an I/O error in [`Error::File`], with the failed operation and the path.
-pub(crate) fn at(what: &'static str, path: &Path) -> impl Fn(std::io::Error) -> Error {
+pub(crate) fn at(what: &'static str, path: &Path) -> impl Fn(std::io::Error) -> Error + use<> {
     let path = path.to_owned();
     move |source| Error::File { what, path: path.clone(), source }
 }

@@ -1,6 +1,6 @@
 //! The options with which `echo` and `tail` choose what they print of a message.
 
-use crate::format::{plain_lines, Shortening};
+use crate::format::{Shortening, plain_lines};
 use shoal_bags::{DecodeError, Decoder, FieldPath, Value};
 
 /// The length to which YAML cuts arrays and strings, as in `ros2 topic echo`.

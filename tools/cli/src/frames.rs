@@ -16,7 +16,7 @@
 
 use crate::format::plain;
 use shoal_bags::Message;
-use std::io::{stderr, stdout, Result, Write};
+use std::io::{Result, Write, stderr, stdout};
 use std::sync::{Mutex, PoisonError};
 
 /// The warnings for the last frame. They are not sent at once, because the client reads only while it waits for an

@@ -1,10 +1,10 @@
 //! The JSON of `shoal ls`. `shoal why` uses the same keys for endpoints.
 
 use crate::diagnosis::names::is_builtin;
-use crate::diagnosis::observe::{full_name, owner, Snapshot};
+use crate::diagnosis::observe::{Snapshot, full_name, owner};
 use crate::format::{self, life};
-use serde_json::{json, Value};
-use shoal_registry::{layout_version, Detail, Kind, Qos, SlotId};
+use serde_json::{Value, json};
+use shoal_registry::{Detail, Kind, Qos, SlotId, layout_version};
 use std::collections::HashMap;
 
 /// The JSON for a domain without contexts.

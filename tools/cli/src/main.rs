@@ -7,7 +7,7 @@
 //!
 //! Every command except `clean`, `echo`, `record`, `play`, `repair`, `bridge` and `doctor --watch` only reads: it joins
 //! no domain, takes no lock and writes nothing, so nodes are not affected.
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod commands;
 mod contents;
@@ -117,6 +117,14 @@ fn main() -> std::process::ExitCode {
         }
         error.exit()
     });
+    // The contexts that a command creates, and the programs that it starts, read `--dir` from the environment.
+    if let Some(dir) = cli.place.dir() {
+        // SAFETY: no other thread runs yet.
+        #[expect(unsafe_code)]
+        unsafe {
+            std::env::set_var("SHOAL_DIR", dir)
+        };
+    }
     status_line::show_warnings();
     unused_options::warn(&matches);
     let _explanation = explain_later(&cli, &matches);

@@ -1,7 +1,7 @@
 //! Suggests the right command after a parse error, whether that comes from a `ros2` habit or from a typo.
 
-use clap::error::{ContextKind, ErrorKind};
 use clap::Command;
+use clap::error::{ContextKind, ErrorKind};
 
 /// Commands of `ros2`, and what does the same here.
 const EQUIVALENTS: [(&str, &str); 22] = [

@@ -9,7 +9,7 @@ use shoal_registry::{ContextLife, ObserveError, Observer};
 use shoal_rmw::ignored;
 use shoal_rmw::ignored::HOW_TO_CONNECT;
 use shoal_rmw::tools::neighbours::neighbours;
-use shoal_rmw::tools::{domain_id, DomainLocation};
+use shoal_rmw::tools::{DomainLocation, domain_id};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -41,12 +41,8 @@ impl Options {
         Ok(location)
     }
 
-    /// The ID of the domain, for a command that joins it. Also passes `--dir` on to the context that the command
-    /// creates.
+    /// The ID of the domain, for a command that joins it.
     pub fn joinable(&self) -> Result<usize, Problem> {
-        if let Some(dir) = &self.dir {
-            std::env::set_var("SHOAL_DIR", dir);
-        }
         warn_of_ignored_settings();
         self.domain.parse().map_err(|_| Problem::Private(self.domain.clone()))
     }
@@ -123,9 +119,5 @@ fn warn_of_ignored_settings() {
 /// The name of the domain's directory: the ID, in decimal digits. With `ROS_AUTOMATIC_DISCOVERY_RANGE=OFF` a context
 /// has a domain of its own, whose name has more parts. `doctor` prints such names, and the options accept them.
 fn name_of(domain: &str) -> Result<String, shoal_rmw::Error> {
-    if domain.contains(".off-") {
-        Ok(domain.to_owned())
-    } else {
-        domain_id(domain).map(|id| id.to_string())
-    }
+    if domain.contains(".off-") { Ok(domain.to_owned()) } else { domain_id(domain).map(|id| id.to_string()) }
 }

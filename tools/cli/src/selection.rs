@@ -4,7 +4,7 @@ use crate::diagnosis::answer::Question;
 use crate::diagnosis::cause::isolation;
 use crate::diagnosis::cause::similar_names::closest;
 use crate::diagnosis::finding::Cause;
-use crate::diagnosis::observe::{full_name, Host, Snapshot};
+use crate::diagnosis::observe::{Host, Snapshot, full_name};
 use crate::problem::Problem;
 use crate::{mistakes, waiting};
 use shoal_bags::full_topic;

@@ -4,7 +4,7 @@ use crate::format::{fit, plain_lines, width};
 use crate::frames;
 use nix::sys::signal::Signal;
 use nix::unistd::{getpgrp, tcgetpgrp};
-use std::io::{stderr, IsTerminal, Write};
+use std::io::{IsTerminal, Write, stderr};
 
 /// The status line. Write errors are ignored, so the program continues if the terminal is gone.
 pub struct StatusLine {

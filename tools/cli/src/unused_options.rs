@@ -1,8 +1,8 @@
 //! Warns of options that the parser accepts, but that the command does not use.
 
 use crate::ros2_compat::no_effect;
-use clap::parser::ValueSource;
 use clap::ArgMatches;
+use clap::parser::ValueSource;
 
 const FILE_COMMANDS: [&str; 5] = ["info", "tail", "diff", "validate", "repair"];
 

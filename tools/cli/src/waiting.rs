@@ -3,7 +3,7 @@
 use crate::diagnosis::answer::{Answer, Question, Subject};
 use crate::diagnosis::cause::isolation;
 use crate::diagnosis::finding::{Cause, Finding, Verdict};
-use crate::diagnosis::observe::{full_name, Host, Snapshot};
+use crate::diagnosis::observe::{Host, Snapshot, full_name};
 use crate::diagnosis::role::Role;
 use crate::format::plain;
 use crate::status_line::StatusLine;
@@ -11,7 +11,7 @@ use clap::ArgMatches;
 use shoal_bags::full_topic;
 use shoal_registry::{Detail, Kind, Observer};
 use shoal_rmw::tools::DomainLocation;
-use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -100,11 +100,7 @@ impl Awaited {
 /// The findings that explain a "No" or "Cannot tell" of `shoal why`.
 pub fn reasons(question: &Question<'_>, location: &DomainLocation) -> Vec<Finding> {
     let answer = Answer::to(question, location);
-    if matches!(answer.verdict, Verdict::No | Verdict::CannotTell) {
-        answer.findings
-    } else {
-        Vec::new()
-    }
+    if matches!(answer.verdict, Verdict::No | Verdict::CannotTell) { answer.findings } else { Vec::new() }
 }
 
 /// The findings for the `names` that nothing provides. Scans the whole host only if a name is missing, because that is

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use shoal_registry::{Detail, EntityState, Process, Registry, SlotId};
-use shoal_rmw::{graph, Context, Result};
+use shoal_rmw::{Context, Result, graph};
 
 /// How many processes are watched for their exit status. Each costs a file descriptor.
 const MAX_PROCESSES: usize = 256;

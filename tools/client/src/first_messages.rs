@@ -2,10 +2,10 @@
 //! The tool becomes a follower by claiming dummy subscription slots, which the graph does not show. A new publisher
 //! that finds a request for its topic sets its unread mark in the slot `newcomers`, and keeps its first messages.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use shoal_registry::{follower_slot, Detail, Kind, SlotId, NEWCOMERS};
+use shoal_registry::{Detail, Kind, NEWCOMERS, SlotId, follower_slot};
 use shoal_rmw::tools::remote_identity;
 use shoal_rmw::{Deadline, Node, Result};
 use shoal_shm::unread;
@@ -36,8 +36,7 @@ pub struct FoundPublisher {
 }
 
 impl FirstMessages {
-    const MISSED: &str =
-        "messages of short-lived publishers are missing, because too many had ended before the reader \
+    const MISSED: &str = "messages of short-lived publishers are missing, because too many had ended before the reader \
                           could subscribe";
 
     /// Why messages are missing, if publishers were dropped before [`publishers`](Self::publishers) could list them.

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use shoal_registry::{Detail, HotCell, Observer};
-use shoal_rmw::tools::{is_lossless, wall_at, Peers};
 use shoal_rmw::Deadline;
+use shoal_rmw::tools::{Peers, is_lossless, wall_at};
 use shoal_shm::credit::read_by;
 use shoal_shm::responses::find_head;
 use shoal_shm::segment::DomainDir;

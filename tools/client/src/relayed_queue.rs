@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_registry::{SlotId, Waker};
-use shoal_rmw::tools::{open_work_queue, Relay};
+use shoal_rmw::tools::{Relay, open_work_queue};
 use shoal_rmw::{Context, Result};
 use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};

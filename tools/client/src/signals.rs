@@ -1,6 +1,6 @@
 //! The signals on which a long-running tool exits.
 
-use libc::{c_int, SIGHUP, SIGINT, SIGTERM};
+use libc::{SIGHUP, SIGINT, SIGTERM, c_int};
 use shoal_rmw::procfs;
 
 /// SIGINT, SIGTERM and SIGHUP. SIGHUP is left out if the process ignores it, as under `nohup`.

@@ -8,8 +8,8 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{qos_compatible, Durability, Qos, Reliability};
-use shoal_rmw::tools::{installed_keys, Origin, Start, TapScope};
+use shoal_registry::{Durability, Qos, Reliability, qos_compatible};
+use shoal_rmw::tools::{Origin, Start, TapScope, installed_keys};
 use shoal_rmw::{LagBounds, MessageInfo, Node, Result, Subscription, TypeInfo};
 
 use crate::first_messages::FoundPublisher;

@@ -6,10 +6,10 @@
 use crate::error::{Context, Error};
 use crate::terminal;
 use std::fmt::Display;
-use std::fs::{create_dir, remove_dir, remove_dir_all, remove_file, rename, DirBuilder, File};
+use std::fs::{DirBuilder, File, create_dir, remove_dir, remove_dir_all, remove_file, rename};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, BufWriter, ErrorKind, Write};
-use std::os::unix::fs::{symlink, DirBuilderExt};
+use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 

@@ -4,8 +4,8 @@ use crate::error::{Context, Error};
 use crate::linux::namespace;
 use crate::options::{NetworkChoice, Options};
 use crate::terminal::print;
-use nix::fcntl::{fcntl, FcntlArg};
-use nix::sys::memfd::{memfd_create, MFdFlags};
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use std::os::fd::OwnedFd;
 
 pub enum Network {

@@ -130,11 +130,7 @@ impl Options {
 
     /// The longest time for which a seed may delay this operation.
     pub(crate) fn longest_delay(&self, operation: Operation) -> u64 {
-        if operation == Operation::Start {
-            self.max_start_delay.max(self.max_stall)
-        } else {
-            self.max_stall
-        }
+        if operation == Operation::Start { self.max_start_delay.max(self.max_stall) } else { self.max_stall }
     }
 
     /// The options that run one seed.

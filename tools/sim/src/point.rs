@@ -1,7 +1,7 @@
 //! A [`Point`] names a moment of a run, in a way that stays valid when the code or the schedule changes:
 //! `WHO[:OPERATION[:WHAT]][#N]`. An [`Event`] is a point that a run has reached, and a [`Hold`] delays a thread there.
 
-use crate::protocol::{preemption, Operation};
+use crate::protocol::{Operation, preemption};
 use crate::times::{format_exact, parse_time};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;

@@ -10,9 +10,9 @@ use crate::linux::{interrupts, procfs};
 use crate::network::Network;
 use crate::outcome::{Outcome, Reason};
 use crate::plan::{Plan, Purpose};
-use crate::run::{Run, Runner, POLL_PERIOD};
+use crate::run::{POLL_PERIOD, Run, Runner};
 use crate::symptom::{Baseline, Digest, Symptom};
-use crate::terminal::{print, Progress};
+use crate::terminal::{Progress, print};
 use crate::times::format_rounded;
 use crate::trial::Trial;
 use crate::{repeat, shrink};
@@ -23,8 +23,7 @@ use std::time::SystemTime;
 /// The files of later failures are removed, so that a thousand failures do not fill the disk.
 const MAX_KEPT_FAILURES: usize = 20;
 
-const NOT_VARIED: &str =
-    "seeds do not vary how long discovery and computing take, and lose no message in transport. In \
+const NOT_VARIED: &str = "seeds do not vary how long discovery and computing take, and lose no message in transport. In \
     compiled code, they switch threads only at locks, clocks, system calls and ROS calls";
 
 /// A failure that its command line has repeated.

@@ -19,7 +19,7 @@
 //! a run.
 
 use crate::point::Hold;
-use crate::protocol::preemption::{mix, CERTAIN};
+use crate::protocol::preemption::{CERTAIN, mix};
 use crate::scheduler::{Candidate, Candidates, ThreadId};
 use fastrand::Rng;
 use std::collections::{HashMap, HashSet};

@@ -1,7 +1,7 @@
 //! Messages and progress on the standard error.
 
 use std::fmt::Display;
-use std::io::{stderr, IsTerminal, Write};
+use std::io::{IsTerminal, Write, stderr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 

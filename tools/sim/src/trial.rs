@@ -2,7 +2,7 @@
 //! chooses or a replay repeats.
 
 use crate::error::{Context, Error};
-use crate::folders::{Folders, EVENTS_FILE, OUTPUT_FILE};
+use crate::folders::{EVENTS_FILE, Folders, OUTPUT_FILE};
 use crate::options::{Delay, Options};
 use crate::outcome::{Outcome, Reason};
 use crate::plan::Plan;

@@ -8,15 +8,15 @@ use std::io::{BufRead, BufReader, Error, Result};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{exit, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio, exit};
 
 const CHECK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/check");
 
 /// The tasks that a new user starts with. Their requirements are checked before anything compiles.
 const FIRST_TASKS: [&str; 5] = ["build", "demo", "env", "ros", "test"];
 
-fn find_cargo(way: &str) -> Result<Output> {
-    Command::new(CHECK).args(["--print-cargo", way]).env_remove("LD_PRELOAD").output()
+fn find_cargo() -> Result<Output> {
+    Command::new(CHECK).args(["--print-cargo", "cargo"]).env_remove("LD_PRELOAD").output()
 }
 
 /// Cargo does not rebuild the programs of a clone that was moved or copied, although they contain its old path.
@@ -30,9 +30,21 @@ fn refuse_moved_clone() {
     }
 }
 
+/// The command for this cargo, which may be another one than the cargo that has started this program.
+fn command(cargo: &Path) -> Result<Command> {
+    let mut command = Command::new(cargo);
+    if env::var_os("CARGO").is_some_and(|own| own != cargo) {
+        // cargo takes rustc from PATH.
+        let path = env::var_os("PATH").unwrap_or_default();
+        let folders = cargo.parent().map(Path::to_owned).into_iter().chain(env::split_paths(&path));
+        command.env("PATH", env::join_paths(folders).map_err(Error::other)?).env("CARGO", cargo);
+    }
+    Ok(command)
+}
+
 /// Builds xtask, and prints a dot for each crate in place of cargo's line. Exits if that fails.
 fn build_xtask(cargo: &Path) -> Result<()> {
-    let mut build = Command::new(cargo);
+    let mut build = command(cargo)?;
     build.args(["build", "--package", "xtask", "--color=never"]).env("CARGO_TERM_PROGRESS_WHEN", "never");
     let mut build = build.stderr(Stdio::piped()).spawn()?;
     let mut has_begun = false;
@@ -70,7 +82,7 @@ fn main() -> Result<()> {
         "test" => "test",
         _ => "xtask",
     };
-    let found = find_cargo("cargo").unwrap_or_else(|error| {
+    let found = find_cargo().unwrap_or_else(|error| {
         eprintln!("xtask: cannot start {CHECK}: {error}");
         eprintln!(
             "It has to be executable and have Unix line ends. Clone again with `git clone -c core.autocrlf=false`."
@@ -88,19 +100,8 @@ fn main() -> Result<()> {
             exit(1);
         }
     }
-    // The tests need a newer cargo than the other tasks.
-    let is_test = way == "test" || task == "coverage" || env::args_os().any(|argument| argument == "--test");
-    let for_tests = is_test.then(|| find_cargo("bridge")).transpose()?;
-    let found = for_tests.filter(|found| found.status.success()).unwrap_or(found);
     let cargo = String::from_utf8(found.stdout).map_err(Error::other)?;
     let cargo = Path::new(cargo.trim_end());
-    if env::var_os("CARGO").is_some_and(|own| own != cargo) {
-        // cargo takes rustc from PATH.
-        let path = env::var_os("PATH").unwrap_or_default();
-        let folders = cargo.parent().map(Path::to_owned).into_iter().chain(env::split_paths(&path));
-        env::set_var("PATH", env::join_paths(folders).map_err(Error::other)?);
-        env::set_var("CARGO", cargo);
-    }
     build_xtask(cargo)?;
-    Err(Command::new(cargo).args(["run", "--quiet", "--package", "xtask", "--"]).args(env::args_os().skip(1)).exec())
+    Err(command(cargo)?.args(["run", "--quiet", "--package", "xtask", "--"]).args(env::args_os().skip(1)).exec())
 }

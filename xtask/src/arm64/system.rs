@@ -3,12 +3,12 @@
 //! The machine has no disk and no network. Its files are in an initial RAM disk, and the tests print to its console.
 
 use super::selection::{Emulator, Listed, Selection};
-use super::tools::{self, Tools, SLOWDOWN};
+use super::tools::{self, SLOWDOWN, Tools};
 use crate::counts::Counts;
 use crate::debian::Packages;
 use crate::env::quoted;
 use crate::logged::{self, Ended};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::fs::File;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

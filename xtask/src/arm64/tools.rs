@@ -5,7 +5,7 @@
 
 use crate::debian::Packages;
 use crate::env::quoted;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{machine, paths};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -40,25 +40,12 @@ const TOOLS: Packages = Packages {
     is_needed: |name| name != "libc6",
 };
 
-/// A standard library works only with the compiler that has built it. So Debian's library needs Debian's compiler.
-const RUSTC: Packages =
-    Packages { folder: "arm64/rust", architecture: "amd64", names: &["rustc-web"], is_needed: |name| name != "libc6" };
-
-const STANDARD_LIBRARY: Packages = Packages {
-    folder: "arm64/rust",
-    architecture: "arm64",
-    names: &["libstd-rust-web-dev"],
-    is_needed: |name| name.starts_with("libstd-rust"),
-};
-
 /// The unpacked programs.
 pub struct Tools {
     root: PathBuf,
     /// Scripts that start the C compiler and the archiver for arm64.
     gcc: PathBuf,
     ar: PathBuf,
-    /// A script that starts Debian's Rust compiler. `None` if the user's own compiler has the target.
-    rustc: Option<PathBuf>,
 }
 
 impl Tools {
@@ -71,8 +58,7 @@ impl Tools {
             script(name, &format!("LD_LIBRARY_PATH={} exec {program} {options}", quoted(libraries(&root))))
         };
         let (gcc, ar) = (cross("gcc", &format!("--sysroot={}", quoted(&root)))?, cross("ar", "")?);
-        let rustc = (!rustc_has_target()).then(debian_rustc).transpose()?;
-        Ok(Tools { root, gcc, ar, rustc })
+        Ok(Tools { root, gcc, ar })
     }
 
     /// A command for cargo that compiles for arm64.
@@ -84,7 +70,7 @@ impl Tools {
         // Under emulation, the tests take longer than optimizing them does.
         cargo.args(["--config=profile.dev.opt-level=1", "--config=profile.dev.package.'*'.opt-level=0"]);
         // The programs are loaded into the emulated machine's memory, where debug information would only cost time.
-        cargo.env("CARGO_PROFILE_DEV_DEBUG", "false").envs(self.rustc.iter().map(|rustc| ("RUSTC", rustc)));
+        cargo.env("CARGO_PROFILE_DEV_DEBUG", "false");
         cargo
     }
 
@@ -104,7 +90,8 @@ impl Tools {
     }
 }
 
-/// Checks that programs of Debian 12 for x86-64 can run here, and that build scripts can be linked.
+/// Checks that programs of Debian 12 for x86-64 can run here, that Rust has the target, and that build scripts can be
+/// linked.
 fn check_machine() -> Result<(), Failure> {
     if !cfg!(target_arch = "x86_64") {
         let advice = "this task emulates arm64 on x86-64. On arm64, run the tests directly: cargo xtask test";
@@ -114,6 +101,9 @@ fn check_machine() -> Result<(), Failure> {
     if !is_recent(&glibc) {
         let advice = format!("this task needs glibc 2.36, but found {glibc}: use Debian 12, Ubuntu 24.04 or newer");
         return Err(Failure::Advice(advice));
+    }
+    if !rustc_has_target() {
+        return Err(Failure::Advice(format!("your Rust cannot compile for arm64: run `rustup target add {TARGET}`")));
     }
     machine::ensure("gcc", &["gcc", "libc6-dev"])
 }
@@ -127,13 +117,6 @@ fn rustc_has_target() -> bool {
     let mut rustc = Command::new(std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     let folder = run::output(rustc.args(["--print", "target-libdir", "--target", TARGET]));
     folder.is_some_and(|folder| Path::new(&folder).is_dir())
-}
-
-fn debian_rustc() -> Result<PathBuf, Failure> {
-    STANDARD_LIBRARY.find_or_fetch()?;
-    let root = RUSTC.find_or_fetch()?;
-    let (rustc, sysroot) = (quoted(root.join("usr/bin/rustc")), quoted(root.join("usr")));
-    script("rustc", &format!("exec {LOADER} --library-path {} {rustc} --sysroot {sysroot}", quoted(libraries(&root))))
 }
 
 /// The search path for the libraries that were unpacked into `root`.

@@ -4,9 +4,9 @@
 use super::coverage;
 use crate::paths;
 use crate::paths::children;
-use crate::prefix::{layout, Prefix};
+use crate::prefix::{Prefix, layout};
 use crate::progress::Step;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};

@@ -4,7 +4,7 @@
 
 use crate::counts::Counts;
 use crate::prefix::Prefix;
-use crate::run::{at, Failure};
+use crate::run::{Failure, at};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 

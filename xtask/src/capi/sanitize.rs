@@ -1,7 +1,7 @@
 //! Runs the C and C++ programs under valgrind's memcheck. It finds accesses out of bounds and to freed memory,
 //! decisions based on uninitialized values, and lost memory, both in the plugin and in the programs.
 
-use super::{compile, Args, Domain, Program};
+use super::{Args, Domain, Program, compile};
 use crate::built::Built;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
@@ -62,7 +62,7 @@ pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>
 /// The command of `cargo xtask asan`, with more options for cargo. Unlike valgrind, the address sanitizer also watches
 /// the stack and the statics of the plugin.
 pub fn addresses(prefix: &Prefix, options: &[&str]) -> Result<Command, Failure> {
-    let (mut cargo, host) = run::nightly_cargo("-Zsanitizer=address")?;
+    let (mut cargo, host) = run::unstable_cargo("-Zsanitizer=address")?;
     cargo.args(["test", "--package", "rmw_shoal", "--test", "plugin", "--target", &host]).args(options);
     cargo.arg("--target-dir").arg(paths::target().join("asan"));
     cargo.env("CARGO_PROFILE_DEV_DEBUG", "line-tables-only");
@@ -73,10 +73,7 @@ pub fn addresses(prefix: &Prefix, options: &[&str]) -> Result<Command, Failure> 
 
 /// The stage `asan`.
 pub fn address_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let mut build = match addresses(&built.prefix, &["--no-run"]) {
-        Ok(build) => build,
-        Err(why) => return Ok(vec![Job::skip("asan", &why.to_string())]),
-    };
+    let mut build = addresses(&built.prefix, &["--no-run"])?;
     built.in_turn(|| run::run(&mut build))?;
     let tests = addresses(&built.prefix, &[])?;
     let log = paths::target().join("asan.log");

@@ -4,7 +4,7 @@
 use super::plan::{Args, Built};
 use crate::counts::Counts;
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{interrupt, machine, paths};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -4,7 +4,7 @@
 //! our own crates apart in that folder, so the build of an old release removes these crates before and after itself.
 
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{paths, plugin};
 use std::path::{Path, PathBuf};
 use std::process::Command;

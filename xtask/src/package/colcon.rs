@@ -7,7 +7,7 @@ use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{env, paths};
 use shoal_test_support::TempDir;
 use std::path::Path;
@@ -63,11 +63,7 @@ fn on_each_rmw(prefix: &Prefix, workspace: &Path) -> Command {
 }
 
 fn verdict(name: &str, passed: bool) -> Counts {
-    if passed {
-        Counts::pass(name)
-    } else {
-        Counts::failure(name.into())
-    }
+    if passed { Counts::pass(name) } else { Counts::failure(name.into()) }
 }
 
 /// A workspace outside the checkout, removed on drop. Its `src` has a link to the checkout, and a user package.

@@ -1,11 +1,11 @@
 //! Cross-compiling for arm64: a ROS 2 prefix to link against, and options for CMake.
 //!
 //! The machine also needs the arm64 C and C++ libraries, because the package depends on their versions, and the arm64
-//! standard library of Rust. Without rustup, Debian has that in `libstd-rust-web-dev:arm64`, for `cargo-web`.
+//! standard library of Rust, from rustup.
 
 use crate::machine;
 use crate::prefix::{Distro, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::path::Path;
 use std::process::Command;
 

@@ -10,7 +10,7 @@ use crate::logged::run_one;
 use crate::machine;
 use crate::paths::{self, children};
 use crate::prefix::{Distro, Prefix};
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;

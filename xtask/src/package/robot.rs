@@ -3,7 +3,7 @@
 
 use super::tools;
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use crate::{paths, plugin};
 use std::path::{Path, PathBuf};
 use std::process::Command;

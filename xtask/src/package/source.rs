@@ -5,7 +5,7 @@
 
 use crate::paths;
 use crate::paths::children;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use shoal_test_support::TempDir;
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! The two packages that users install, and the tools that build them: colcon, CMake and ament_cmake.
 
-use crate::prefix::{listed, sourced, Prefix};
+use crate::prefix::{Prefix, listed, sourced};
 use crate::run::Failure;
 use crate::{paths, plugin, python, requirements};
 use std::path::{Path, PathBuf};

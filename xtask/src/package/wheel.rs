@@ -7,7 +7,7 @@ use crate::logged::run_one;
 use crate::paths::{self, children};
 use crate::plugin;
 use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
+use crate::run::{self, Failure, at};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use shoal_bench_harness::target::short;
 
 use crate::executors::ROBOT_CPU;
-use crate::figures::{Figures, DELIVERED, LATENCY};
+use crate::figures::{DELIVERED, Figures, LATENCY};
 use crate::plot::product;
 use crate::report;
 use crate::work::Row;

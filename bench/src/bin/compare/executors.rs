@@ -1,10 +1,10 @@
 //! The rows whose nodes wait as executors do.
 
 use crate::child::Process;
-use crate::figures::{Figure, CPU, DELIVERED, LATENCY};
+use crate::figures::{CPU, DELIVERED, Figure, LATENCY};
 use crate::job::Job;
-use crate::role::executor::Report;
 use crate::role::Role;
+use crate::role::executor::Report;
 use crate::topology;
 use anyhow::{Context as _, Result};
 
@@ -55,7 +55,7 @@ pub fn forward(job: Job, rate: u32, round: usize) -> Result<Vec<Figure>> {
     };
     if !job.setup.is_shoal() {
         as_usual()
-    } else if round % 2 == 0 {
+    } else if round.is_multiple_of(2) {
         Ok([as_usual()?, without_polling()?].concat())
     } else {
         Ok([without_polling()?, as_usual()?].concat())

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The key under which the results of the baselines are stored in `results.json`.
 pub const BASELINE: &str = "floor";

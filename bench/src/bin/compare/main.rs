@@ -23,16 +23,16 @@ mod work;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{anyhow, Context as _, Result};
+use anyhow::{Context as _, Result, anyhow};
 use clap::{Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
-use shoal_bench::peer::{self, namespace, Goal};
+use shoal_bench::peer::{self, Goal, namespace};
 use shoal_bench_harness::child::ChildProcess;
 use shoal_test_support::TempDir;
 
 use contender::Contender;
-use figures::{Figure, Figures, BASELINE};
+use figures::{BASELINE, Figure, Figures};
 use work::{Durations, Row, Runner, Work};
 
 #[derive(Parser)]
@@ -155,7 +155,8 @@ fn run(options: &Options) -> Result<()> {
     }
     let names: Vec<String> = contenders.iter().map(Contender::name).filter(|name| name != BASELINE).collect();
     // With its own `SHOAL_DIR`, the benchmark discovers no other nodes on this machine.
-    std::env::set_var("SHOAL_DIR", folder.path());
+    // SAFETY: no other thread runs yet.
+    unsafe { std::env::set_var("SHOAL_DIR", folder.path()) };
     let durations =
         if options.quick { Durations { seconds: 0.5, idle: 10.0 } } else { Durations { seconds: 2.0, idle: 60.0 } };
     let durations = Durations { seconds: options.seconds.unwrap_or(durations.seconds), ..durations };

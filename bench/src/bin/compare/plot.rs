@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use plotters::prelude::*;
 
 use crate::executors::RATES;
-use crate::figures::{Figures, BASELINE, CPU};
+use crate::figures::{BASELINE, CPU, Figures};
 use crate::work::SIZES;
 
 /// Colours that people with colour blindness can tell apart (Okabe and Ito).

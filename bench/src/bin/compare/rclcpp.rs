@@ -3,16 +3,16 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use shoal_bench::peer::namespace;
 use shoal_bench_harness::usage;
 
 use crate::child::Process;
 use crate::executors::{self, RECORDER_CPU, ROBOT_CPU};
-use crate::figures::{Figure, CPU, DELIVERED, MEMORY, WALL_TIME};
+use crate::figures::{CPU, DELIVERED, Figure, MEMORY, WALL_TIME};
 use crate::headline;
 use crate::role::executor::Report;
-use crate::topology::{self, Node, Output, AUTOWARE_PROCESSES};
+use crate::topology::{self, AUTOWARE_PROCESSES, Node, Output};
 use crate::work::Runner;
 
 /// How long many nodes may take to start and match.

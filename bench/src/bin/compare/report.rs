@@ -3,10 +3,10 @@
 use std::fmt::Write;
 
 use serde_json::Value;
-use shoal_bench_harness::target::{short, Target};
+use shoal_bench_harness::target::{Target, short};
 
 use crate::executors::{RECORDER_CPU, ROBOT_CPU, SLEEPING_CPU};
-use crate::figures::{Figures, BASELINE, CPU, DELIVERED, LATENCY, MEMORY, TAIL, WALL_TIME};
+use crate::figures::{BASELINE, CPU, DELIVERED, Figures, LATENCY, MEMORY, TAIL, WALL_TIME};
 use crate::headline::ROWS;
 use crate::work::{Row, Work};
 
@@ -96,8 +96,7 @@ pub fn shown_figures(work: Work) -> &'static [(&'static str, &'static str)] {
 pub fn targets(targets: &[Target]) -> String {
     let mut text: String = targets.iter().filter_map(Target::line).map(|line| line + "\n").collect();
     if targets.iter().any(Target::is_below_baseline) {
-        text +=
-            "BASELINE: not achievable here. A program that does only the unavoidable part of this work, measured in \
+        text += "BASELINE: not achievable here. A program that does only the unavoidable part of this work, measured in \
                  the same run, does not meet it either.\n";
     }
     text

@@ -4,7 +4,7 @@ use shoal_bench_harness::target::Target;
 
 use crate::contender::ICEORYX2;
 use crate::executors::{RATES, SLEEPING_CPU};
-use crate::figures::{Figures, BASELINE, CPU, LATENCY, TAIL};
+use crate::figures::{BASELINE, CPU, Figures, LATENCY, TAIL};
 use crate::work::SIZES;
 
 /// The name of the RMW under test.

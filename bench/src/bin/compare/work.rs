@@ -5,7 +5,7 @@ mod baselines;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 use serde_json::Value;
 use shoal_bench::peer::Setup;
 use shoal_bench_harness::usage;

@@ -5,7 +5,7 @@
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
 
-use anyhow::{ensure, Result};
+use anyhow::{Result, ensure};
 
 thread_local! {
     static COUNT: Cell<u64> = const { Cell::new(0) };
@@ -27,9 +27,9 @@ pub fn check_counting() -> Result<()> {
 
 macro_rules! counted {
     ($($name:ident($($argument:ident: $ty:ty),*) = $glibc:ident;)*) => {$(
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($argument: $ty),*) -> *mut c_void {
-            extern "C" {
+            unsafe extern "C" {
                 fn $glibc($($argument: $ty),*) -> *mut c_void;
             }
             COUNT.set(COUNT.get() + 1);
@@ -48,7 +48,7 @@ counted! {
     aligned_alloc(alignment: usize, size: usize) = __libc_memalign;
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn posix_memalign(out: *mut *mut c_void, alignment: usize, size: usize) -> c_int {
     // SAFETY: the caller passes a valid alignment, and a valid pointer for the result.
     unsafe {

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure, Context as _, Result};
+use anyhow::{Context as _, Result, bail, ensure};
 use shoal_bench::peer::{self, Goal, Setup};
 use shoal_bench_harness::child::ChildProcess;
 use shoal_bench_harness::clock::{now, sleep_until};
 
-use crate::plan::{Plan, MS};
+use crate::plan::{MS, Plan};
 use crate::roles::Measured;
 use crate::{report, system_calls};
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use anyhow::{anyhow, Result};
+use anyhow::{Result, anyhow};
 use shoal_bench::rmw_api::{Client, Context, Message, MessageType, Publisher, ServiceType, Session, Subscription};
 use shoal_bench_harness::clock::{now, sleep_until};
 
-use crate::link::{default_qos, small, ANSWER_TIMEOUT, COMMAND, STATE};
-use crate::plan::{Plan, MS};
+use crate::link::{ANSWER_TIMEOUT, COMMAND, STATE, default_qos, small};
+use crate::plan::{MS, Plan};
 use crate::threads;
 
 /// The size of a 1080p image in bytes.

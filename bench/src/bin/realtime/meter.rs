@@ -1,6 +1,6 @@
 //! What a real-time thread costs between the end of the warm-up and the end of the run.
 
-use anyhow::{ensure, Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
 use shoal_bench_harness::clock::now;
 use shoal_bench_harness::usage::thread_faults;

@@ -1,6 +1,6 @@
 //! The table of the results, and the targets.
 
-use shoal_bench_harness::target::{short, Target};
+use shoal_bench_harness::target::{Target, short};
 
 use crate::roles::Measured;
 

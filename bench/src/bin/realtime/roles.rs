@@ -1,20 +1,20 @@
 //! The processes of a run. Each process that succeeds prints its [`Measured`] as one line of JSON.
 
-use std::sync::mpsc::channel;
 use std::sync::Arc;
+use std::sync::mpsc::channel;
 use std::time::Duration;
 
-use anyhow::{anyhow, bail, Result};
+use anyhow::{Result, anyhow, bail};
 use serde::{Deserialize, Serialize};
 use shoal_bench::rmw_api::{Context, Session};
 use shoal_bench_harness::clock::{now, sleep_until};
 use shoal_bench_harness::histogram::Times;
 
 use crate::bare::Channels;
-use crate::link::{answer_trigger, Controller, Plant};
+use crate::link::{Controller, Plant, answer_trigger};
 use crate::load::{self, CAMERAS};
 use crate::meter::{Costs, Meter};
-use crate::plan::{Plan, MS};
+use crate::plan::{MS, Plan};
 use crate::threads::{self, with_raised_middleware};
 
 /// The priority of the controller and of the plant.

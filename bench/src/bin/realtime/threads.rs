@@ -5,12 +5,12 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::{Scope, ScopedJoinHandle};
 use std::time::Duration;
 
-use anyhow::{anyhow, bail, Result};
+use anyhow::{Result, anyhow, bail};
 use nix::unistd::{getpid, gettid};
 use shoal_bench::peer::namespace::check;
 use shoal_bench_harness::clock::{now, sleep_until};
 
-use crate::plan::{Plan, MS};
+use crate::plan::{MS, Plan};
 
 /// The threads that the benchmark has started.
 static OWN: Mutex<Vec<libc::pid_t>> = Mutex::new(Vec::new());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use shoal_rmw::{LagBounds, SourceLag, Subscription, SubscriptionBounds, WhenBehind};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::stored_gid;
 use crate::entry::callbacks::callback_of;
 use crate::sys;

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use shoal_rmw::Outcome;
 
 use super::wait::code;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::captures::{Message, Recorder, TailReader};
 use crate::entry::wait::duration;
 use crate::handle::{FollowerData, RecorderData};

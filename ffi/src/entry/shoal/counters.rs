@@ -1,6 +1,6 @@
 //! shoal.h: the counters that all processes of a domain share.
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::sys;
 
 exports! {

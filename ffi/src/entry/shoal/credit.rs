@@ -5,7 +5,7 @@ use std::ffi::c_void;
 
 use shoal_rmw::{Offered, Stream};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::handle::{PublisherData, StreamData};
 use crate::sys;
 

@@ -6,10 +6,10 @@
 
 use std::ffi::{c_char, c_void};
 
-use shoal_rmw::cdr::{BorrowedArray, ContainerLayout};
 use shoal_rmw::ArrayUse;
+use shoal_rmw::cdr::{BorrowedArray, ContainerLayout};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::entry::{endpoints, publish, take};
 use crate::handle::PublisherData;
 use crate::in_place::{Around, ArrayLoan, Arrays};
@@ -155,10 +155,10 @@ fn lend(
     let borrowed = unsafe { BorrowedArray::new(array.container, layout, loan.array(), size, array.width) };
     in_place::set_arrays(at, Arrays::lent(&data.message, borrowed, loan));
     // For the tools: the publisher now lends arrays, but has not published one zero-copy yet.
-    if let Ok(lender) = data.publisher.get() {
-        if lender.array_use() == ArrayUse::None {
-            lender.set_array_use(ArrayUse::Copied);
-        }
+    if let Ok(lender) = data.publisher.get()
+        && lender.array_use() == ArrayUse::None
+    {
+        lender.set_array_use(ArrayUse::Copied);
     }
     Ok(())
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use shoal_rmw::{Gid, ReaderLag};
 
 use super::wait::code;
-use crate::boundary::{exports, Failure, In, InOut};
-use crate::distribution::{gid_in, stored_gid, StoredGid};
+use crate::boundary::{Failure, In, InOut, exports};
+use crate::distribution::{StoredGid, gid_in, stored_gid};
 use crate::sys;
 
 exports! {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use shoal_rmw::{JournalOptions, StreamEvent};
 
 use super::wait::code;
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::stored_gid;
 use crate::sys;
 

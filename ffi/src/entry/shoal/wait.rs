@@ -4,7 +4,7 @@ use std::ffi::c_int;
 
 use shoal_rmw::{Interrupt, InterruptMode, Outcome};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::entry::wait::wait_in;
 use crate::entry::wait_arrays::Arrays;
 use crate::handle::InterruptData;

@@ -4,7 +4,7 @@ use std::ffi::c_void;
 
 use shoal_rmw::{Incoming, MessageInfo, WorkItem};
 
-use crate::boundary::{exports, Failure, In, InOut};
+use crate::boundary::{Failure, In, InOut, exports};
 use crate::distribution::stored_gid;
 use crate::entry::wait::duration;
 use crate::handle::SubscriptionData;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::filter::{ErrorKind, Fields, Filter, FilterError, Schema, Type, Unresolved, Value};
 use crate::FieldPath;
+use crate::filter::{ErrorKind, Fields, Filter, FilterError, Schema, Type, Unresolved, Value};
 
 /// A message that is a table of its fields.
 #[derive(Default)]

@@ -3,7 +3,7 @@ use crate::graph::entity::Kind;
 use crate::matching::hash::TopicHash;
 use shoal_shm::model;
 use shoal_shm::ring::head_after_registering;
-use shoal_shm::sync::{explore, thread, Arc};
+use shoal_shm::sync::{Arc, explore, thread};
 
 /// A registry slot: its state word, two words of data, and a head (last sequence number).
 struct Slot {

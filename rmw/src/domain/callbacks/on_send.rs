@@ -2,8 +2,8 @@
 //! endpoint's callback, so no other thread has to be woken.
 
 use std::cell::RefCell;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use shoal_registry::{HotCell, Registry, SlotId, Waker};
 use shoal_shm::doorbell::DoorbellId;
@@ -14,7 +14,7 @@ use crate::domain::context::Context;
 
 thread_local! {
     /// The endpoints to which this thread has sent something, and whose callbacks it has not called yet.
-    static SENT_TO: RefCell<SmallVec<[SlotId; 8]>> = RefCell::default();
+    static SENT_TO: RefCell<SmallVec<SlotId, 8>> = RefCell::default();
 }
 
 /// Whether any thread has ever added to `SENT_TO`. Checked first, because in a shared library each access to a
@@ -69,9 +69,5 @@ impl CallbackGuard<'_> {
 pub(crate) fn doorbells_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: SlotId, hot: &HotCell) -> u16 {
     let (doorbells, callbacks) = (hot.doorbells(), DoorbellId::CALLBACKS.name());
     let is_ours = doorbells & callbacks != 0 && hot.ctx_id() == registry.context_id() && record_sent(to);
-    if is_ours {
-        doorbells & !callbacks
-    } else {
-        doorbells
-    }
+    if is_ours { doorbells & !callbacks } else { doorbells }
 }

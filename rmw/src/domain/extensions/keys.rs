@@ -14,8 +14,8 @@
 
 use std::collections::BTreeSet;
 
-use shoal_message::{idl, KeyFields};
-use shoal_registry::{match_key, Kind, TopicHash, TypeHash};
+use shoal_message::{KeyFields, idl};
+use shoal_registry::{Kind, TopicHash, TypeHash, match_key};
 use shoal_shm::ring::SlotMeta;
 
 use crate::domain::context::Context;
@@ -62,7 +62,7 @@ impl Context {
         self.check()?;
         let name = keys.model().name();
         let failed = |reason: String| Error::Other(format!("the keys of {name} cannot be described: {reason}"));
-        let bytes = postcard::to_extend(keys, Vec::new()).map_err(|error| failed(error.to_string()))?;
+        let bytes = postcard::to_vec(keys).map_err(|error| failed(error.to_string()))?;
         self.write_note(&note_name(name), &bytes).map_err(|error| failed(error.to_string()))
     }
 

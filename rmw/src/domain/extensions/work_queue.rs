@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::segment::DomainDir;
-use shoal_shm::work_cell::{Table, TableError, MAX_ITEMS};
+use shoal_shm::work_cell::{MAX_ITEMS, Table, TableError};
 
 use crate::values::error::{Error, Result};
 

@@ -12,9 +12,9 @@ use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Mutex;
-use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
+use shoal_shm::turn::{CHECK_PERIOD, Turn, TurnEnd};
 
-use super::process::{all_asleep, other_threads, this_thread, user_threads, Sleep, ThreadId};
+use super::process::{Sleep, ThreadId, all_asleep, other_threads, this_thread, user_threads};
 use super::schedule::{Next, Schedule};
 use super::thread::Awaited;
 use crate::domain::wakeup::adaptive_spin::{self, SlowWait};

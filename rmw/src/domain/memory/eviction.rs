@@ -24,7 +24,7 @@ use std::rc::Rc;
 
 use shoal_registry::{Rank, Registry, SlotId};
 use shoal_shm::eviction::Offers;
-use shoal_shm::offer::{EvictableBlock, Route, LARGE};
+use shoal_shm::offer::{EvictableBlock, LARGE, Route};
 
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::sample_ranks::SampleRanker;

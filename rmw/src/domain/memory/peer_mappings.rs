@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use elsa::FrozenVec;
 use shoal_registry::Registry;
 use shoal_shm::ring::{Payload, Segments};
-use shoal_shm::segment::{has_lost_pages, DomainDir, OpenError, View};
+use shoal_shm::segment::{DomainDir, OpenError, View, has_lost_pages};
 use shoal_shm::sync::{AtomicU64, Mutex};
 
 use crate::values::error::{Error, Result};

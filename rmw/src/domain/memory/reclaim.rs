@@ -21,10 +21,10 @@ use std::time::Duration;
 use shoal_registry::{AbandonedDomain, JoinOptions, Registry, Unread};
 use shoal_shm::background::is_real_time;
 use shoal_shm::futex::Deadline;
-use shoal_shm::sync::{is_real_time_thread_blocked, AtomicBool, AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicBool, AtomicU64, Ordering, is_real_time_thread_blocked};
 
 use crate::domain::memory::closed_writers::ClosedWriters;
-use crate::domain::memory::eviction::{free_bytes, Evictable};
+use crate::domain::memory::eviction::{Evictable, free_bytes};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
@@ -47,10 +47,10 @@ const REAPER_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// [`REAPER_TIMEOUT`], unless a crash test has raised it: a reaper that the test stops may resume slowly under load.
 fn reaper_timeout() -> Duration {
-    if cfg!(feature = "crash-steps") {
-        if let Some(seconds) = std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok().and_then(|text| text.parse().ok()) {
-            return Duration::from_secs(seconds);
-        }
+    if cfg!(feature = "crash-steps")
+        && let Some(seconds) = std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok().and_then(|text| text.parse().ok())
+    {
+        return Duration::from_secs(seconds);
     }
     REAPER_TIMEOUT
 }

@@ -9,8 +9,8 @@
 use std::collections::HashMap;
 
 use shoal_registry::{
-    retention, Detail, Durability, Found, History, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability, Retention,
-    SampleKind, SlotId, SlotState, TopicHash, WriterFacts,
+    Detail, Durability, Found, History, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability, Retention, SampleKind,
+    SlotId, SlotState, TopicHash, WriterFacts, retention,
 };
 use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
@@ -20,7 +20,7 @@ use crate::domain::extensions::work_queue;
 use crate::domain::matching::{self, is_lossless};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key, wants_unread};
-use crate::values::clock::{mono_ns, FOLLOWER_TIMEOUT};
+use crate::values::clock::{FOLLOWER_TIMEOUT, mono_ns};
 
 /// Which samples of one route are still needed.
 #[derive(Clone, Copy)]

@@ -2,7 +2,7 @@
 //! Here the bridge passes them on, and existing setups rely on that. Since it may surprise, the node, the bridge and
 //! `shoal doctor` warn of it.
 
-use shoal_registry::{Detail, Kind, Registry, TopicHash, FLAG_REMOTE};
+use shoal_registry::{Detail, FLAG_REMOTE, Kind, Registry, TopicHash};
 use shoal_shm::segment::DomainDir;
 
 use crate::domain::notes::read_note;

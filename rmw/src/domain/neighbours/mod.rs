@@ -11,7 +11,7 @@ pub mod other_shm;
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fs::{read_dir, DirEntry};
+use std::fs::{DirEntry, read_dir};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -75,8 +75,7 @@ pub struct Neighbour {
 }
 
 /// Advice for a user who wants to communicate with the neighbours.
-pub const HOW_TO_JOIN_NEIGHBOURS: &str =
-    "run all of them with SHOAL_GROUP set to a group that all their users are in, or all as one user \
+pub const HOW_TO_JOIN_NEIGHBOURS: &str = "run all of them with SHOAL_GROUP set to a group that all their users are in, or all as one user \
                                without SHOAL_GROUP (to keep them apart on purpose, give them different ROS_DOMAIN_IDs)";
 
 /// The neighbours of a process that uses the domains of `access` below `root`. If no other user or group has a
@@ -158,7 +157,9 @@ impl Advertisement {
         let lock = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
         let neighbours = neighbours_of(&join_options.root, dir.path().parent().unwrap_or(dir.path()));
         for Neighbour { owner, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
-            log::warn!("the nodes of {owner} in domain {domain} and those of this process do not see each other: {HOW_TO_JOIN_NEIGHBOURS}");
+            log::warn!(
+                "the nodes of {owner} in domain {domain} and those of this process do not see each other: {HOW_TO_JOIN_NEIGHBOURS}"
+            );
         }
         if service_domains(&join_options.root).contains(&domain) {
             log::warn!(

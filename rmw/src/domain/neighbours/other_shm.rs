@@ -25,8 +25,7 @@ use crate::values::machine;
 const PREFIX: &str = "rmw_shoal/";
 
 /// Advice for a user whose nodes have different `/dev/shm`.
-pub const HOW_TO_SHARE: &str =
-    "give all of them the same /dev/shm (docker run --ipc=host); --net=host is not enough. To \
+pub const HOW_TO_SHARE: &str = "give all of them the same /dev/shm (docker run --ipc=host); --net=host is not enough. To \
                                 keep them apart on purpose, set SHOAL_DIR=/dev/shm or different ROS_DOMAIN_IDs";
 
 /// Identifies the `/dev/shm` and the container of a process.

@@ -17,7 +17,7 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use shoal_shm::futex::Deadline;
-use shoal_shm::wait::{poll_until, Scheduling};
+use shoal_shm::wait::{Scheduling, poll_until};
 
 use crate::domain::wakeup::poll_budget::{Nanos, PollBudget, SLEEP_COST};
 use crate::values::error::{Error, Result};

@@ -5,8 +5,8 @@ use shoal_registry::Qos;
 use shoal_shm::sync::Mutex;
 
 use super::status::Count;
-use crate::reading::data_reader::arrivals::Arrivals;
 use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::arrivals::Arrivals;
 use crate::values::clock::mono_ns;
 
 /// Counts the periods since the last sample. Times are in ns of CLOCK_MONOTONIC.

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use shoal_registry::{
-    qos_compatible, Capability, Found, Interest, Kind, PolicyKind, Qos, Registry, SlotId, SlotState, TopicHash,
+    Capability, Found, Interest, Kind, PolicyKind, Qos, Registry, SlotId, SlotState, TopicHash, qos_compatible,
 };
 use shoal_shm::background::is_real_time;
 use shoal_shm::futex::coarse_monotonic_nanos;
@@ -17,7 +17,7 @@ use shoal_shm::sync::{AtomicU32, AtomicU64, CachedFlags, Mutex, Ordering};
 use super::liveliness::{LivelinessCounts, PeerLiveliness};
 use super::status::{Count, EventKind, MatchedStatus, Status};
 use crate::domain::context::Context;
-use crate::domain::matching::{offer_is_enough, requested_is_met, warn_of_changed_type, Channel};
+use crate::domain::matching::{Channel, offer_is_enough, requested_is_met, warn_of_changed_type};
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::lists::reserve_spare;

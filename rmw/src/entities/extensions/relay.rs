@@ -7,12 +7,12 @@ use std::time::Duration;
 use shoal_registry::{Gid, HotQos, Kind, Qos, SlotId};
 
 use crate::domain::context::Context;
-use crate::entities::endpoint::{register, EndpointSpec};
+use crate::entities::endpoint::{EndpointSpec, register};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
+use crate::reading::data_reader::DataReader;
 use crate::reading::data_reader::relay::{Peeked, PublisherProgress, RelayReader, Replaced};
 use crate::reading::data_reader::setup::ReaderSetup;
-use crate::reading::data_reader::DataReader;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::messages::TypeInfo;

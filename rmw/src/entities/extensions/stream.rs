@@ -7,7 +7,7 @@ use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::publisher::Publisher;
 use crate::values::error::{Error, Result};
-use crate::values::messages::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
+use crate::values::messages::{CDR_LITTLE_ENDIAN, Encapsulation, Outgoing};
 use crate::writing::data_writer::flow::{Offered, StreamState};
 
 const LENGTH_FIELD_BYTES: usize = 4;

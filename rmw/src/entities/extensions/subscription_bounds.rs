@@ -5,8 +5,8 @@ use shoal_registry::Gid;
 
 use crate::domain::matching::kept;
 use crate::entities::subscription::Subscription;
-use crate::reading::data_reader::bounds::SourceLag;
 use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::bounds::SourceLag;
 use crate::values::error::{Error, Result};
 use crate::values::options::LagBounds;
 

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Kind, Qos, SlotId, TypeHash, FOLLOWERS};
+use shoal_registry::{FOLLOWERS, Kind, Qos, SlotId, TypeHash};
 
-use crate::entities::endpoint::{register, EndpointSpec};
+use crate::entities::endpoint::{EndpointSpec, register};
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::reading::data_reader::extensions::Origin;

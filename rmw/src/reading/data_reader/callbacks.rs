@@ -6,9 +6,9 @@ use std::sync::{Arc, Weak};
 
 use super::state::{ReaderState, TakeMode};
 use super::take::SampleQueue;
-use super::{arrivals, DataReader};
+use super::{DataReader, arrivals};
 use crate::domain::callbacks::interface::{
-    mapping_retry_time, ArrivalCount, Countable, QueueDepth, COUNT_LOCK_TIMEOUT,
+    ArrivalCount, COUNT_LOCK_TIMEOUT, Countable, QueueDepth, mapping_retry_time,
 };
 use crate::domain::endpoint_lock::EndpointLock;
 

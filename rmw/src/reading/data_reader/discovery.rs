@@ -7,15 +7,15 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Durability, Found, Qos, SlotState, KEEP_ALL_DEPTH};
+use shoal_registry::{Durability, Found, KEEP_ALL_DEPTH, Qos, SlotState};
 use shoal_shm::ring;
 
 use super::remote_losses::RemoteLosses;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
-use super::sources::{Source, SourceId, SourceStatus, Sources, ALL_CLASSES};
+use super::sources::{ALL_CLASSES, Source, SourceId, SourceStatus, Sources};
 use super::streams::Streams;
-use crate::domain::matching::{are_both_remote, kept, offer_is_enough, FLAG_FORWARDED};
+use crate::domain::matching::{FLAG_FORWARDED, are_both_remote, kept, offer_is_enough};
 use crate::values::options::Start;
 
 /// A reader with at least this many sources may scan only the marked classes, if those are at most [`FEW_CLASSES`].

@@ -9,11 +9,11 @@ use shoal_shm::wait::Outcome;
 
 use super::bounds::{self, SourceLag};
 use super::sources::Overflow;
-use super::state::{invalid, TakeMode, WORK_CONFLICT};
+use super::state::{TakeMode, WORK_CONFLICT, invalid};
 use super::streams::{StreamEvent, Streams};
 use super::take::Taken;
 use super::work::{ClaimEnd, Work, WorkItem};
-use super::{rejoining, DataReader};
+use super::{DataReader, rejoining};
 use crate::domain::callbacks::interface::{ArrivalCount, Countable};
 use crate::values::error::Result;
 use crate::values::messages::Sink;

@@ -24,7 +24,7 @@ use shoal_shm::ring::SlotMeta;
 use shoal_shm::segment::DirError;
 
 use super::sources::{JournalLink, Overflow, Source, SourceId, SourceStatus, Sources};
-use crate::domain::extensions::journal_notice::{is_shortage, Notice};
+use crate::domain::extensions::journal_notice::{Notice, is_shortage};
 use crate::journal::cursor::Cursor;
 use crate::journal::folder::Folder;
 use crate::values::error::{Error, Result};

@@ -15,7 +15,7 @@ use shoal_shm::responses::{Entry, TableView};
 use shoal_shm::ring::{self, Segments, SlotMeta};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
-use crate::domain::extensions::keys::{Drops, DROPS_ENTRY};
+use crate::domain::extensions::keys::{DROPS_ENTRY, Drops};
 
 /// How often a read is repeated because the publisher has changed the table. A table is replaced at most 14 times.
 const MAX_TRIES: usize = 32;

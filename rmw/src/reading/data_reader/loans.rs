@@ -9,12 +9,12 @@
 
 use shoal_shm::ring::{self, Payload, Segments};
 
-use super::samples::{is_wanted_sample, ReadResult, Samples};
+use super::samples::{ReadResult, Samples, is_wanted_sample};
 use super::sources::{Source, Sources};
 use super::take::Location;
 use crate::reading::hazard::hazard;
 use crate::reading::loan::{Held, Holder};
-use crate::values::messages::{Attachment, AttachmentHeader, AttachmentSink, Incoming, CDR_LITTLE_ENDIAN};
+use crate::values::messages::{Attachment, AttachmentHeader, AttachmentSink, CDR_LITTLE_ENDIAN, Incoming};
 
 /// Passes one sample to `holder`. The holder may keep it zero-copy if the sample has its own chunk, the native byte
 /// order and at least `min_size` bytes, a hazard word is free, and the publisher does not request copies. With `None`

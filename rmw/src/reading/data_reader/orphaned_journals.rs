@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_registry::{match_key, Reliability};
+use shoal_registry::{Reliability, match_key};
 use shoal_shm::segment::with_remedy;
 
 use super::journal::{is_alive, open_folder, shortage, topic};

@@ -11,10 +11,10 @@ use std::time::Duration;
 use shoal_registry::{Days, Ending, Gid, Interest, Record, SlotId};
 use shoal_shm::unread;
 
+use super::DataReader;
 use super::fate::Fate;
 use super::samples::Samples;
-use super::sources::{Source, SourceId, Sources, ALL_CLASSES};
-use super::DataReader;
+use super::sources::{ALL_CLASSES, Source, SourceId, Sources};
 use crate::domain::wakeup::unread_marks::class_bit;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;

@@ -16,7 +16,7 @@ use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
 use crate::domain::memory::peer_mappings::{AllViews, LoanViews};
 use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::domain::wakeup::adaptive_spin::may_poll;
-use crate::reading::hazard::{hazard, LazyHazard};
+use crate::reading::hazard::{LazyHazard, hazard};
 use crate::values::error::Result;
 use crate::values::messages::{AttachmentHeader, BufferSink, Incoming, Related, Sink};
 

@@ -11,7 +11,7 @@ use shoal_shm::unread::Watermarks;
 use crate::domain::callbacks::interface::ArrivalTotal;
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};
-use crate::domain::matching::{kept, Channel};
+use crate::domain::matching::{Channel, kept};
 use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::values::clock::mono_ns;
 use crate::values::options::Start;

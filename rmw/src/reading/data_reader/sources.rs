@@ -22,7 +22,7 @@ use std::cell::Cell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use shoal_registry::{Found, HotCell, KnownSlot, KEEP_ALL_DEPTH};
+use shoal_registry::{Found, HotCell, KEEP_ALL_DEPTH, KnownSlot};
 
 use super::fate::Fate;
 use super::hooks::Hooks;
@@ -34,7 +34,7 @@ use fate_counts::SampleCounts;
 use list::{ScanResult, SourceList};
 use window::Window;
 
-pub(crate) use classes::{bits, ALL_CLASSES};
+pub(crate) use classes::{ALL_CLASSES, bits};
 pub(super) use source::{JournalLink, KeyCheck, SendTime, Source, SourceId, SourceStatus};
 pub(super) use window::Overflow;
 

@@ -18,7 +18,7 @@ use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
 use super::{bounds, rejoining};
-use crate::domain::callbacks::interface::{wake_thread, ArrivalCount, QueueDepth};
+use crate::domain::callbacks::interface::{ArrivalCount, QueueDepth, wake_thread};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
 use crate::domain::notes::write_demand;
@@ -70,7 +70,7 @@ impl ReaderState {
             TakeMode::Direct => self.queue.take(read, taken),
             TakeMode::Filtered(_) => self.take_filtered(read).map(|found| *taken = found),
             TakeMode::Work(_) => {
-                return invalid("this subscription shares work: claim items instead of taking messages")
+                return invalid("this subscription shares work: claim items instead of taking messages");
             }
         };
         if let Some(taken) = taken {

@@ -26,7 +26,7 @@ use super::duplicates::DuplicateFilter;
 use super::fate::{Fate, LossCause};
 use super::hooks::Hooks;
 use super::samples::{ReadResult, Samples};
-use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread};
+use super::sources::{JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread, bits};
 use super::streams::{HeldCredit, Streams};
 use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};

@@ -1,20 +1,20 @@
 use std::sync::atomic::AtomicUsize;
 use std::time::Instant;
 
-use shoal_registry::{match_key, Durability, History, HotCell, Kind, TypeHash};
+use shoal_registry::{Durability, History, HotCell, Kind, TypeHash, match_key};
 use shoal_shm::sync::Ordering;
-use shoal_test_support::{domain_root, patience, TempDir};
+use shoal_test_support::{TempDir, domain_root, patience};
 
 use super::*;
 use crate::domain::callbacks::interface::Callback;
 use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained};
 use crate::entities::client::Client;
-use crate::entities::endpoint::{register, EndpointSpec};
+use crate::entities::endpoint::{EndpointSpec, register};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
 use crate::entities::service::Service;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
-use crate::values::messages::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIAN};
+use crate::values::messages::{CDR_LITTLE_ENDIAN, Encapsulation, Outgoing, TypeInfo};
 use crate::values::options::JournalOptions;
 use crate::writing::data_writer::DataWriter;
 use crate::writing::readers::WriterInfo;

@@ -168,11 +168,7 @@ impl Work {
                 // Items that were sent before this reader joined are work, too. So the watermark may move back.
                 *done = table.done_up_to(*done, head);
                 sources.follow_queue(index, *done);
-                if *done < head {
-                    table.check(*done + 1).map_err(Error::from)
-                } else {
-                    Ok(())
-                }
+                if *done < head { table.check(*done + 1).map_err(Error::from) } else { Ok(()) }
             }
             Ok(_) => {
                 if head > source.watermark() {

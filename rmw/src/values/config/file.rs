@@ -21,12 +21,12 @@ use std::time::Duration;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use shoal_registry::{Kind, Qos, KEEP_ALL_DEPTH};
+use shoal_registry::{KEEP_ALL_DEPTH, Kind, Qos};
 use shoal_shm::sync::Mutex;
 use toml::Spanned;
 
 use super::qos::QosOverride;
-use super::text::{is_name_of_topic, line_at, toml_error, toml_text, word, NAME_RULE};
+use super::text::{NAME_RULE, is_name_of_topic, line_at, toml_error, toml_text, word};
 use crate::values::error::{Error, Result};
 use crate::values::options::{JournalOptions, LagBounds, WhenBehind};
 

@@ -14,7 +14,7 @@ use std::fmt;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use shoal_registry::{Durability, History, Kind, Qos, Reliability, KEEP_ALL_DEPTH};
+use shoal_registry::{Durability, History, KEEP_ALL_DEPTH, Kind, Qos, Reliability};
 
 use super::text::{full_name, word};
 

@@ -13,7 +13,7 @@ use shoal_shm::sync::Ordering;
 use super::notifier::Notifier;
 use super::state::first_key;
 use super::thread;
-use crate::domain::callbacks::interface::{wake_thread, CallbackId, CallbackKey, CallbackKind, Callbacks, NewCallback};
+use crate::domain::callbacks::interface::{CallbackId, CallbackKey, CallbackKind, Callbacks, NewCallback, wake_thread};
 use crate::values::error::Result;
 
 impl Notifier {

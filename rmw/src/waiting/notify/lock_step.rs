@@ -8,7 +8,7 @@ use shoal_registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
 
 use super::notifier::Notifier;
-use super::state::{first_key, DueCall};
+use super::state::{DueCall, first_key};
 use crate::domain::callbacks::interface::{CallbackKey, CallbackKind};
 use crate::domain::lock_step::gate::{GateResult, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;

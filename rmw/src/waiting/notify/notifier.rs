@@ -4,7 +4,7 @@
 //!
 //! [`Context::new`] is here because it creates the notifier, which is in a higher layer than the context.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use shoal_shm::doorbell::{Doorbell, Parking};

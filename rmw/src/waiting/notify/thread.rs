@@ -85,10 +85,8 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
             }
         };
         let has_event_waiter = due.is_some_and(|due| notifier.call(due));
-        if has_event_waiter {
-            if let Some(registry) = registry.upgrade() {
-                registry.doorbell().wake();
-            }
+        if has_event_waiter && let Some(registry) = registry.upgrade() {
+            registry.doorbell().wake();
         }
     }
 }

@@ -12,7 +12,7 @@ use shoal_shm::ring::ChunkRef;
 use super::{Content, DataWriter, WriterState};
 use crate::domain::memory::shares;
 use crate::values::error::{Error, Result};
-use crate::values::messages::{not_on_loan, SharedBytes, Stamp};
+use crate::values::messages::{SharedBytes, Stamp, not_on_loan};
 use crate::writing::loan::LoanedBuffer;
 use crate::writing::sample::{no_memory, not_mapped};
 

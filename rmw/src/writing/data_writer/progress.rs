@@ -7,17 +7,17 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::{gid, Gid, Kind};
+use shoal_registry::{Gid, Kind, gid};
 use shoal_shm::credit::read_by;
 use shoal_shm::futex::Deadline;
 use shoal_shm::ring;
-use shoal_shm::wait::{interruption, Outcome};
+use shoal_shm::wait::{Outcome, interruption};
 
 use super::{DataWriter, WriterState};
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::is_drained;
 use crate::values::error::Result;
-use crate::writing::back_pressure::{cancel_wake_up, request_wake_up, BLOCKED_SWEEP_PERIOD};
+use crate::writing::back_pressure::{BLOCKED_SWEEP_PERIOD, cancel_wake_up, request_wake_up};
 use crate::writing::readers::MatchedReader;
 
 /// How far a matched subscription is behind its publisher.

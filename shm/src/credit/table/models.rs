@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model;
-use crate::sync::{thread, Arc};
+use crate::sync::{Arc, thread};
 use crate::testing::memory::FixedArena;
 
 const OTHER: u64 = 5;

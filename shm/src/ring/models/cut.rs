@@ -3,9 +3,9 @@
 
 use super::Strength;
 use crate::model;
-use crate::ring::heads::heads_with;
 use crate::ring::Full;
-use crate::sync::{thread, Arc, AtomicU64, Ordering};
+use crate::ring::heads::heads_with;
+use crate::sync::{Arc, AtomicU64, Ordering, thread};
 
 const TORN: &str = "heads of no one moment";
 

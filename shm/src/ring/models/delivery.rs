@@ -6,7 +6,7 @@ use super::super::testing::Bench;
 use super::super::{Full, ReadError, Strength};
 use super::{ModelReader, WeakPublished, WeakRegistered};
 use crate::model;
-use crate::sync::{thread, AtomicU64, Ordering};
+use crate::sync::{AtomicU64, Ordering, thread};
 use crate::unread::{self, mark};
 use std::sync::Arc;
 

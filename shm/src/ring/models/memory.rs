@@ -3,13 +3,13 @@
 
 use super::super::grow::FIRST_LOG2;
 use super::super::heads::newest;
-use super::super::testing::{body, id_of, Bench, Cell, OWNER};
-use super::super::{retire_for_owner, BlockAllocator, Full, Payload, ReadError, Segments, SlotMeta, Strength, Writer};
-use super::{ModelReader, Unpublished, WeakAnnounced, WeakRetired, NOT_THERE};
+use super::super::testing::{Bench, Cell, OWNER, body, id_of};
+use super::super::{BlockAllocator, Full, Payload, ReadError, Segments, SlotMeta, Strength, Writer, retire_for_owner};
+use super::{ModelReader, NOT_THERE, Unpublished, WeakAnnounced, WeakRetired};
 use crate::arena::{AllocError, Arena, Block};
 use crate::model;
 use crate::segment::Segment;
-use crate::sync::{thread, AtomicU64, Ordering, Witness};
+use crate::sync::{AtomicU64, Ordering, Witness, thread};
 use std::sync::{Arc, OnceLock};
 
 /// A writer retires a sample (marks it as no longer readable) while a reader reads its chunk. The allocator overwrites

@@ -8,10 +8,10 @@ mod memory;
 mod slots;
 
 use super::reader::read_with;
-use super::testing::{body, Bench, Cell, Peer, OWNER};
+use super::testing::{Bench, Cell, OWNER, Peer, body};
 use super::{InlineBuf, Payload, ReadError, Segments, SlotMeta, Strength};
 use crate::hazard::HazardTable;
-use crate::sync::{fence, Ordering};
+use crate::sync::{Ordering, fence};
 use std::sync::Arc;
 
 macro_rules! weakened {

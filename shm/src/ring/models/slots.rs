@@ -7,10 +7,10 @@ use super::super::reader::preview_with;
 use super::super::testing::Bench;
 use super::super::{Full, ReadError, Strength};
 use super::{
-    ModelReader, NoMoved, NoSlotOpened, NoSlotRead, Unpublished, WeakPublished, WeakRegistered, NOT_THERE, TORN,
+    ModelReader, NOT_THERE, NoMoved, NoSlotOpened, NoSlotRead, TORN, Unpublished, WeakPublished, WeakRegistered,
 };
 use crate::model;
-use crate::sync::{thread, AtomicU64, Ordering};
+use crate::sync::{AtomicU64, Ordering, thread};
 use std::sync::Arc;
 
 /// The sequence number of the sample that overwrites the slot of sample 1.

@@ -1,9 +1,9 @@
 //! The ring over the real arena, on heap memory and on files.
 
-use super::super::testing::{body, OWNER};
-use super::super::{preview, read, read_loan, BlockAllocator, InlineBuf, RingDesc, Segments, SlotMeta, Writer};
+use super::super::testing::{OWNER, body};
+use super::super::{BlockAllocator, InlineBuf, RingDesc, Segments, SlotMeta, Writer, preview, read, read_loan};
 use crate::arena::{AllocError, Arena, Block};
-use crate::hazard::{scan, HazardSlot, HazardTable};
+use crate::hazard::{HazardSlot, HazardTable, scan};
 use crate::segment::{Access, DomainDir};
 use crate::sync::{AtomicU64, Ordering};
 use shoal_test_support::TempDir;

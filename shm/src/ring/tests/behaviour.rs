@@ -1,5 +1,5 @@
 use super::super::testing::OWNER;
-use super::super::{preview, read_loan, read_meta, ChunkRef, Preview, RingDesc, Segments, MAX_SEQUENCE};
+use super::super::{ChunkRef, MAX_SEQUENCE, Preview, RingDesc, Segments, preview, read_loan, read_meta};
 use super::*;
 use crate::hazard::HazardTable;
 use crate::sync::Ordering;

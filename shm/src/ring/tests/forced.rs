@@ -2,13 +2,13 @@
 //! very moment.
 
 use super::super::reader::read_with;
-use super::super::testing::{id_of, OWNER};
+use super::super::testing::{OWNER, id_of};
 use super::super::{Full, InlineBuf, SlotMeta, Strength};
 use super::*;
 use crate::hazard::HazardTable;
 use crate::sync::Ordering;
 use std::cell::RefCell;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 const ROOM: usize = 1 << 16;
 

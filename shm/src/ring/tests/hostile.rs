@@ -1,7 +1,7 @@
 //! A reader survives anything that another process writes into the ring.
 
 use super::super::testing::{OWNER, SEGMENT};
-use super::super::{read, read_loan, read_meta, InlineBuf, RingDesc, Segments};
+use super::super::{InlineBuf, RingDesc, Segments, read, read_loan, read_meta};
 use super::*;
 use crate::hazard::HazardTable;
 use crate::sync::Ordering;

@@ -7,5 +7,5 @@ mod hostile;
 mod props;
 mod stress;
 
-use super::testing::{body, on_both, Bench};
 use super::ReadError;
+use super::testing::{Bench, body, on_both};

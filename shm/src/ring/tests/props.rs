@@ -1,7 +1,7 @@
 //! Random operations on a ring, compared with a simple queue.
 
 use super::super::testing::OWNER;
-use super::super::{read_loan, Loan, Segments};
+use super::super::{Loan, Segments, read_loan};
 use super::*;
 use crate::hazard::HazardTable;
 use proptest::prelude::*;

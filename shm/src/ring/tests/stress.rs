@@ -1,7 +1,7 @@
 //! A writer that overwrites samples while a reader on another thread reads them.
 
 use super::super::testing::OWNER;
-use super::super::{read, InlineBuf};
+use super::super::{InlineBuf, read};
 use super::*;
 use crate::hazard::HazardTable;
 use crate::sync::Ordering;

@@ -3,7 +3,7 @@
 //! On such a file system the options of the mount decide who may read and write, and every file shows the same owner
 //! and mode. So this process neither sets nor checks them.
 
-use super::{check_name, open_root, DomainDir, MountView};
+use super::{DomainDir, MountView, check_name, open_root};
 use crate::segment::access::Access;
 use crate::segment::error::DirError;
 use crate::segment::sys;

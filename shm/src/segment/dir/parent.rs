@@ -12,7 +12,7 @@
 //! So two directories never both get a domain: the later of the two scans would have found both. If a process dies
 //! during these steps, it leaves an empty directory, which the next process uses or removes.
 
-use crate::segment::access::{Access, ATTEMPTS};
+use crate::segment::access::{ATTEMPTS, Access};
 use crate::segment::error::DirError;
 use crate::segment::{level, sys};
 use std::fs::File;
@@ -39,10 +39,11 @@ impl Root<'_> {
     pub(super) fn enter(&self) -> Result<(File, String), DirError> {
         // The unmapped gid represents every group outside this user namespace, including the group of another user
         // whose ACL admits this process. So refuse it.
-        if let Access::Group(gid) = self.access {
-            if self.is_foreign() && gid == Access::unmapped_gid() {
-                return Err(DirError::UnmappedGroup { gid });
-            }
+        if let Access::Group(gid) = self.access
+            && self.is_foreign()
+            && gid == Access::unmapped_gid()
+        {
+            return Err(DirError::UnmappedGroup { gid });
         }
         let mut opened: Option<(File, String)> = None;
         for attempt in 0..ATTEMPTS {

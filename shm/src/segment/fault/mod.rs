@@ -28,10 +28,10 @@
 #[cfg(all(test, not(loom)))]
 mod tests;
 
-use super::sys::{page_size, Protection};
+use super::sys::{Protection, page_size};
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize, Ordering};
 
 /// The size of the table: as many mappings as Linux allows a process by default (`vm.max_map_count`). Mappings beyond
 /// that are not protected.
@@ -195,7 +195,7 @@ fn replace_missing_page(at: usize) -> bool {
 fn allow_edit(at: usize) -> bool {
     let Some((index, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
     let one_more = |faults| (faults < MAX_WRITE_FAULTS).then_some(faults + 1);
-    if FAULTS[index].fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
+    if FAULTS[index].try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
         return false;
     }
     MAPPINGS[index].fetch_or(EDITED, Ordering::Relaxed);

@@ -2,7 +2,7 @@ use crate::segment::sys::page_size;
 use crate::segment::{DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
 use crate::testing::{domain, role, role_root};
-use shoal_test_support::{mount, privileged, watchdog, TempDir};
+use shoal_test_support::{TempDir, mount, privileged, watchdog};
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;

@@ -4,7 +4,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::ExitStatusExt;
 
-use shoal_test_support::{isolated, watchdog, Process, TempDir};
+use shoal_test_support::{Process, TempDir, isolated, watchdog};
 
 use crate::segment::sys::page_size;
 use crate::segment::{Segment, View};

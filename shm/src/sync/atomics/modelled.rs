@@ -1,6 +1,6 @@
 //! The atomics, locks and threads of loom, with the same names and types as in `native.rs`.
 
-pub use loom::sync::atomic::{fence, AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+pub use loom::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering, fence};
 pub use loom::sync::{Arc, MutexGuard};
 pub use loom::thread;
 

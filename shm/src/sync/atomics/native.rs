@@ -2,8 +2,8 @@
 //! priority. The helpers for models (small concurrent tests) are stand-ins here, which run on real threads.
 
 pub use crate::sync::mutex::{Mutex, MutexGuard};
-pub use std::sync::atomic::{fence, AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 pub use std::sync::Arc;
+pub use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering, fence};
 pub use std::thread;
 
 /// Whether a model explores every order of events (loom), or only runs many times (std).
@@ -50,7 +50,7 @@ impl Witness {
 /// `at` points to `8 * n` bytes that stay mapped for `'a`. All access to them is atomic, or the caller's protocol makes
 /// sure that only their owner touches them. The memory may be read-only if nobody stores to it.
 pub unsafe fn words_at<'a>(at: *const u8, n: usize) -> Option<&'a [AtomicU64]> {
-    if (at as usize) % align_of::<AtomicU64>() != 0 {
+    if !(at as usize).is_multiple_of(align_of::<AtomicU64>()) {
         return None;
     }
     // SAFETY: the address is aligned, as was just checked. The caller promises the rest. An AtomicU64 is laid out like

@@ -19,7 +19,7 @@ mod models;
 #[cfg(all(test, not(loom)))]
 mod tests;
 
-use std::sync::atomic::{fence, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering, fence};
 use std::time::{Duration, Instant};
 
 use parking_lot::lock_api::{self, GuardNoSend, RawMutex as _};
@@ -122,7 +122,7 @@ impl RawMutex {
             }
             // The call failed early, so an old kernel or a sandbox lacks the operation. Poll, without inheritance.
             std::thread::sleep(RETRY_INTERVAL);
-            if self.try_lock() {
+            if self.try_lock().is_some() {
                 return true;
             }
         }
@@ -152,22 +152,23 @@ unsafe impl lock_api::RawMutex for RawMutex {
     const INIT: RawMutex = RawMutex(AtomicU32::new(0));
 
     /// The kernel lets only the holder unlock.
-    type GuardMarker = GuardNoSend;
+    type Guard = GuardNoSend;
 
     #[inline]
-    fn lock(&self) {
-        if !self.try_lock() {
+    fn lock(&self) -> GuardNoSend {
+        if self.try_lock().is_none() {
             self.lock_slow(None);
         }
+        GuardNoSend::new()
     }
 
     #[inline]
-    fn try_lock(&self) -> bool {
-        acquire::<Full>(&self.0, thread_id())
+    fn try_lock(&self) -> Option<GuardNoSend> {
+        acquire::<Full>(&self.0, thread_id()).then(GuardNoSend::new)
     }
 
     #[inline]
-    unsafe fn unlock(&self) {
+    unsafe fn unlock(&self, _: GuardNoSend) {
         let holder = self.0.load(Ordering::Relaxed) & !WAITERS;
         if !release::<Full>(&self.0, holder) {
             self.unlock_slow();
@@ -179,17 +180,17 @@ unsafe impl lock_api::RawMutex for RawMutex {
     }
 }
 
-// SAFETY: both methods return true only where `lock` would have returned.
+// SAFETY: both methods return a guard only where `lock` would have returned.
 unsafe impl lock_api::RawMutexTimed for RawMutex {
     type Duration = Duration;
     type Instant = Instant;
 
-    fn try_lock_for(&self, timeout: Duration) -> bool {
-        self.try_lock() || self.lock_slow(Instant::now().checked_add(timeout))
+    fn try_lock_for(&self, timeout: Duration) -> Option<GuardNoSend> {
+        self.try_lock().or_else(|| self.lock_slow(Instant::now().checked_add(timeout)).then(GuardNoSend::new))
     }
 
-    fn try_lock_until(&self, end: Instant) -> bool {
-        self.try_lock() || self.lock_slow(Some(end))
+    fn try_lock_until(&self, end: Instant) -> Option<GuardNoSend> {
+        self.try_lock().or_else(|| self.lock_slow(Some(end)).then(GuardNoSend::new))
     }
 }
 

@@ -1,9 +1,9 @@
 //! The model of a mutex without contention. With contention the kernel passes the mutex to the next thread, which loom
 //! cannot run.
 
-use super::{acquire, release, Full, Strength, Word};
+use super::{Full, Strength, Word, acquire, release};
 use crate::model;
-use crate::sync::{thread, Arc, AtomicU32, Ordering, Witness};
+use crate::sync::{Arc, AtomicU32, Ordering, Witness, thread};
 
 #[derive(Default)]
 struct Scene {

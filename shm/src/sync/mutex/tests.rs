@@ -1,8 +1,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::{thread_id, Mutex};
-use shoal_test_support::{may, patience, until, watchdog, Right};
+use super::{Mutex, thread_id};
+use shoal_test_support::{Right, may, patience, until, watchdog};
 
 /// Returns once the kernel has queued a thread at the mutex.
 fn until_contended<T>(mutex: &Mutex<T>) {

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use shoal_fuzz::{seeded, Target, TARGETS};
+use shoal_fuzz::{TARGETS, Target, seeded};
 
 fn target() -> &'static Target {
     static TARGET: OnceLock<&Target> = OnceLock::new();

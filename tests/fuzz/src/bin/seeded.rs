@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use shoal_fuzz::seeded::Plan;
-use shoal_fuzz::{Target, TARGETS};
+use shoal_fuzz::{TARGETS, Target};
 
 #[derive(Parser)]
 struct Choice {

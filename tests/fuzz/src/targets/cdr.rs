@@ -1,10 +1,10 @@
 //! Reads random bytes as messages of random types.
 
 use crate::input::Input;
-use shoal_rmw::cdr::{Plan, ENCAPSULATION};
+use shoal_rmw::cdr::{ENCAPSULATION, Plan};
 use shoal_test_fixtures::cdr::containers::REQUESTED;
-use shoal_test_fixtures::cdr::model::{layout, size_and_align, Count, Flavour, Type};
-use shoal_test_fixtures::cdr::object::{decode, encode, size, Object};
+use shoal_test_fixtures::cdr::model::{Count, Flavour, Type, layout, size_and_align};
+use shoal_test_fixtures::cdr::object::{Object, decode, encode, size};
 
 /// The size limit of a message. Larger ones are slow and find no other errors.
 const MAX_MEMORY: usize = 8 << 10;

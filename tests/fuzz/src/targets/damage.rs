@@ -53,7 +53,7 @@ impl Files {
 
     /// Changes words as the input says.
     pub(super) fn damage(&self, input: &mut Input<'_>) {
-        if input.byte() % 16 == 0 {
+        if input.byte().is_multiple_of(16) {
             self.overstate(input);
         }
         for _ in 0..1 + input.below(6) {

@@ -1,7 +1,7 @@
 //! Replaces a domain's files by other things.
 
 use std::io::Write;
-use std::os::unix::fs::{symlink, PermissionsExt};
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use shoal_registry::{JoinOptions, Registry};
@@ -100,7 +100,7 @@ pub(super) fn run(bytes: &[u8]) {
 
 fn in_the_domain(input: &mut Input<'_>, top: &Path) {
     let dir = DomainDir::open_or_create(top, Access::Owner, "d").expect("an empty directory");
-    let inhabited = input.byte() % 2 == 0;
+    let inhabited = input.byte().is_multiple_of(2);
     for _ in 0..input.below(4) {
         let name = input.pick(&["registry", "lock", "registry", "0000000000000001.0", "~"]);
         put(input, &dir.path_of(name));
@@ -114,11 +114,14 @@ fn in_the_domain(input: &mut Input<'_>, top: &Path) {
     let sealed = View::open(&dir, "registry").is_ok_and(|view| {
         view.words(0, 1).is_some_and(|words| words[0].load(std::sync::atomic::Ordering::Relaxed) == MAGIC)
     });
-    if inhabited && shared && begun && sealed {
-        if let Ok(registry) = Registry::join(&options()) {
-            registry.graph().snapshot();
-            registry.sweep_now();
-        }
+    if inhabited
+        && shared
+        && begun
+        && sealed
+        && let Ok(registry) = Registry::join(&options())
+    {
+        registry.graph().snapshot();
+        registry.sweep_now();
     }
 }
 

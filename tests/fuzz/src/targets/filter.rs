@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use shoal_message::filter::{Fields, Filter, Schema, Type, Unresolved, Value};
 use shoal_message::FieldPath;
+use shoal_message::filter::{Fields, Filter, Schema, Type, Unresolved, Value};
 
 use crate::input::Input;
 
@@ -106,7 +106,7 @@ impl Fields<usize> for Row<'_> {
 
 fn text(input: &mut Input<'_>) -> String {
     let len = input.below(60);
-    if input.byte() % 4 == 0 {
+    if input.byte().is_multiple_of(4) {
         return String::from_utf8_lossy(input.bytes(len)).into_owned();
     }
     input.bytes(len).iter().map(|byte| PIECES[usize::from(*byte) % PIECES.len()]).collect()

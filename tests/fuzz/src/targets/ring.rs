@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 
 use shoal_shm::arena::Arena;
 use shoal_shm::doorbell::Doorbell;
-use shoal_shm::hazard::{scan, HazardTable};
-use shoal_shm::ring::{read, read_loan, read_meta, InlineBuf, Payload, Segments, SlotMeta, Writer};
+use shoal_shm::hazard::{HazardTable, scan};
+use shoal_shm::ring::{InlineBuf, Payload, Segments, SlotMeta, Writer, read, read_loan, read_meta};
 use shoal_shm::sync::{AtomicU32, AtomicU64, Ordering};
 use shoal_shm::{credit, unread};
 
@@ -75,7 +75,7 @@ impl WriterMemory<'_> {
     fn damage(&self) {
         let input = &mut *self.input.borrow_mut();
         let place = input.byte();
-        if place % 4 == 0 {
+        if place.is_multiple_of(4) {
             self.desc.store(input.changed(self.image.desc), Ordering::Relaxed);
             return;
         }

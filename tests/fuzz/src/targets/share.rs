@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::{
-    wait_in, Durability, Gid, InterruptMode, LagBounds, Node, Publisher, Qos, Stream, Subscription, SubscriptionBounds,
-    SubscriptionOptions, Waitable, WhenBehind,
+    Durability, Gid, InterruptMode, LagBounds, Node, Publisher, Qos, Stream, Subscription, SubscriptionBounds,
+    SubscriptionOptions, Waitable, WhenBehind, wait_in,
 };
 use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::domain_root;
 
 use super::damage::Files;
-use super::talk::{dir, join, sink, take_all, ty, Bytes};
+use super::talk::{Bytes, dir, join, sink, take_all, ty};
 use crate::input::Input;
 
 /// How many items and chunks can be in flight. A run sends fewer, so that no publish has to wait for room.

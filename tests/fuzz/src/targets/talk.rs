@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    graph, wait, Client, Context, ContextOptions, Discovery, Durability, Encapsulation, EventKind, History, Incoming,
-    Kind, Node, Outgoing, Publisher, Qos, Result, Service, Subscription, SubscriptionOptions, TypeHash, TypeInfo,
-    Waitable, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Client, Context, ContextOptions, Discovery, Durability, Encapsulation, EventKind, History,
+    Incoming, Kind, Node, Outgoing, Publisher, Qos, Result, Service, Subscription, SubscriptionOptions, TypeHash,
+    TypeInfo, Waitable, graph, wait,
 };
 use shoal_shm::segment::{Access, DomainDir};
 use shoal_test_support::domain_root;

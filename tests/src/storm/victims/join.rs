@@ -1,9 +1,9 @@
 //! Victims that join and leave domains, fork, or become another program.
 
 use super::super::board::Fault;
-use super::super::survivors::{stream_subscription, ECHO};
-use super::super::talk::{deep_latched, join, DOMAIN};
-use super::{lonely_domain, VictimProcess};
+use super::super::survivors::{ECHO, stream_subscription};
+use super::super::talk::{DOMAIN, deep_latched, join};
+use super::{VictimProcess, lonely_domain};
 use crate::payload::{Mark, Message};
 use crate::process;
 use shoal_client::{LockStep, StepOptions};
@@ -27,7 +27,7 @@ impl VictimProcess {
         let mut made: Vec<Box<dyn std::any::Any>> = Vec::new();
         for _ in 0..300 {
             let random = self.random();
-            if made.len() > 8 || random % 3 == 0 {
+            if made.len() > 8 || random.is_multiple_of(3) {
                 made.truncate(made.len().saturating_sub(1 + random as usize / 3 % 4));
                 continue;
             }
@@ -145,7 +145,7 @@ impl VictimProcess {
             });
             let Ok(child) = child else { return self.board.fault(Fault::Failed, "cannot fork") };
             self.send(&publisher, 100);
-            if self.random() % 2 == 0 {
+            if self.random().is_multiple_of(2) {
                 process::signal(child, nix::sys::signal::Signal::SIGKILL);
             }
             let end = nix::sys::wait::waitpid(child, None);

@@ -2,7 +2,7 @@
 
 use super::super::board::{Fault, STREAMS};
 use super::super::sequence::Sequence;
-use super::super::survivors::{stream_subscription, LARGE};
+use super::super::survivors::{LARGE, stream_subscription};
 use super::super::talk::streams;
 use super::VictimProcess;
 use shoal_rmw::{Held, Incoming, Qos, Subscription, Waitable};
@@ -122,5 +122,5 @@ fn peek(at: *const u8) -> Vec<u8> {
 }
 
 fn words(bytes: &[u8]) -> Box<[u64]> {
-    bytes.chunks_exact(8).map(|word| u64::from_ne_bytes(word.try_into().expect("8 bytes"))).collect()
+    bytes.as_chunks().0.iter().copied().map(u64::from_ne_bytes).collect()
 }

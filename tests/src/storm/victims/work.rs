@@ -5,7 +5,7 @@ use super::super::sequence::Sequence;
 use super::super::survivors::QUEUE;
 use super::super::talk::PATIENCE;
 use super::VictimProcess;
-use crate::payload::{Mark, Message, MIN_MESSAGE_BYTES};
+use crate::payload::{MIN_MESSAGE_BYTES, Mark, Message};
 use shoal_rmw::{Offered, Stream, Waitable};
 use shoal_test_fixtures::queues::keep_all;
 use shoal_test_support::slowed;

@@ -5,13 +5,13 @@
 //! truncated, the two agree. If they differ, bytes are corrupted, and the following records can still be found. A
 //! record may also be longer than its fields, because MCAP allows later versions to add fields.
 
-use crate::file::frame::{head, Frame};
+use crate::file::frame::{Frame, head};
 use crate::file::index::Index;
 use crate::file::records::FieldKind::{Fixed, Long, Short, Texts};
-use crate::file::records::{field_kinds, fits, HEAD, MESSAGE_FIELDS, PRIVATE};
+use crate::file::records::{HEAD, MESSAGE_FIELDS, PRIVATE, field_kinds, fits};
 use binrw::BinReaderExt;
 use crc32fast::Hasher;
-use mcap::records::{op, AttachmentHeader, AttachmentIndex, MetadataIndex, Record};
+use mcap::records::{AttachmentHeader, AttachmentIndex, MetadataIndex, Record, op};
 use std::fs::File;
 use std::io::{Cursor, Read, Result, Take};
 use std::os::unix::fs::FileExt;
@@ -81,10 +81,10 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
         }
         // A corrupted, larger length may point at another record by chance, and would hide all records in between.
         // Prefer the end of the fields if a record certainly begins there.
-        if let Some(fields) = fields.filter(|fields| *fields < end) {
-            if surely_begins(file, fields, length)? {
-                return record(opcode, fields, true);
-            }
+        if let Some(fields) = fields.filter(|fields| *fields < end)
+            && surely_begins(file, fields, length)?
+        {
+            return record(opcode, fields, true);
         }
         // Later versions of the format may add fields.
         if (is_message || opcode >= PRIVATE || field_kinds(opcode).is_some()) && may_begin(file, end, length)? {
@@ -92,10 +92,10 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
         }
     }
     // The declared length leads nowhere, so try the end of the fields.
-    if let Some(end) = fields.filter(|end| *end <= length) {
-        if may_begin(file, end, length)? {
-            return record(opcode, end, true);
-        }
+    if let Some(end) = fields.filter(|end| *end <= length)
+        && may_begin(file, end, length)?
+    {
+        return record(opcode, end, true);
     }
     // A record that extends past the end of the file is truncated if its lengths agree, or no record follows it.
     let is_long = declared.is_none_or(|end| end > length) && (opcode == op::MESSAGE || field_kinds(opcode).is_some());
@@ -238,7 +238,7 @@ impl Auxiliary {
             return Ok(None);
         }
         let mut cursor = Cursor::new(bytes);
-        let (Ok(header), Ok(data_size)) = (cursor.read_le::<AttachmentHeader>(), cursor.read_le::<u64>()) else {
+        let Ok((header, data_size)) = BinReaderExt::read_le::<(AttachmentHeader, u64)>(&mut cursor) else {
             return Ok(None);
         };
         // A checksum follows the data.

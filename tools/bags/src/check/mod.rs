@@ -8,11 +8,11 @@ pub(crate) mod frame;
 pub(crate) mod scan;
 pub(crate) mod summary;
 
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
 use crate::file::fs;
 use crate::file::index::Index;
-use crate::file::packed::{is_packed, unpacked, FileCompression};
+use crate::file::packed::{FileCompression, is_packed, unpacked};
 use crate::file::records::HEAD;
 use crate::follow::follower::{McapFollower, Next};
 use crate::read::custom_data::repair_mark;

@@ -4,13 +4,13 @@
 //! `finish_chunk`. Memory grows only with the schemas and channels. Messages of any size pass through a small buffer.
 
 use super::contents::{Contents, Ending, Faults};
-use super::frame::{self, Auxiliary, Inspection, SequentialReader, BUFFER_SIZE};
+use super::frame::{self, Auxiliary, BUFFER_SIZE, Inspection, SequentialReader};
 use super::summary::{self, Closing};
-use crate::file::frame::{chunk_header, Frame};
-use crate::file::index::{span, Index};
-use crate::file::items::{check_size, Item, Items, TOO_LARGE};
+use crate::file::frame::{Frame, chunk_header};
+use crate::file::index::{Index, span};
+use crate::file::items::{Item, Items, TOO_LARGE, check_size};
 use crate::file::records::{self, HEAD, MESSAGE_FIELDS, PRIVATE};
-use mcap::records::{op, ChunkHeader, ChunkIndex, Header, MessageHeader, Record};
+use mcap::records::{ChunkHeader, ChunkIndex, Header, MessageHeader, Record, op};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
@@ -168,11 +168,7 @@ impl<'a> Scan<'a> {
                 if is_zeroed && self.unchecked_end == Some(at) {
                     self.faults.add(at, "the file ends with zeros, which may begin within the last message");
                 }
-                if opcode == Some(op::CHUNK) {
-                    self.read_truncated_chunk(at)
-                } else {
-                    Ok(())
-                }
+                if opcode == Some(op::CHUNK) { self.read_truncated_chunk(at) } else { Ok(()) }
             }
             Inspection::Damaged => {
                 let next = frame::find(self.file, at + 1, self.length)?;
@@ -454,7 +450,7 @@ fn read_message_index(file: &File, frame: &Frame, positions: &mut MessagePositio
     while at < end {
         let size = buffer.len().min((end - at) as usize);
         file.read_exact_at(&mut buffer[..size], at)?;
-        for entry in buffer[..size].chunks_exact(ENTRY) {
+        for entry in buffer[..size].as_chunks::<ENTRY>().0 {
             let number = |bytes: &[u8]| bytes.try_into().map_or(0, u64::from_le_bytes);
             positions.add(channel, number(&entry[..8]), number(&entry[8..]));
         }

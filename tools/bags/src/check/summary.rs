@@ -1,12 +1,12 @@
 //! Reads and checks the closing part of an MCAP file: the data end record, the summary and the footer.
 
 use super::contents::Faults;
-use super::frame::{self, checksum, Inspection};
-use crate::file::frame::{head, Frame};
+use super::frame::{self, Inspection, checksum};
+use crate::file::frame::{Frame, head};
 use crate::file::index::Index;
-use crate::file::records::{field_kinds, HEAD};
+use crate::file::records::{HEAD, field_kinds};
 use crc32fast::Hasher;
-use mcap::records::{op, Record};
+use mcap::records::{Record, op};
 use std::fs::File;
 use std::io::Result;
 use std::os::unix::fs::FileExt;

@@ -1,7 +1,7 @@
 //! Reads a message in plain CDR (XCDR1), in either byte order. The bytes and the definition may both be damaged.
 
 use super::value::{Array, DecodeError, Elements, NumberFormat, Value};
-use shoal_message::{CdrCursor, Container, Element, Field, Scalar, TypeModel, MAX_NESTING, PLACEHOLDER};
+use shoal_message::{CdrCursor, Container, Element, Field, MAX_NESTING, PLACEHOLDER, Scalar, TypeModel};
 
 /// Writers pad a message to a multiple of 4 or 8 bytes. More bytes after the last field mean that the definition is wrong.
 const MAX_PADDING: usize = 7;

@@ -12,7 +12,7 @@ mod shapes;
 mod topic;
 
 use crate::read::bag::Bag;
-use crate::{full_topic, info, Feed, Losses, Message, Next, Remap};
+use crate::{Feed, Losses, Message, Next, Remap, full_topic, info};
 use report::{DiffError, DiffReport, ShowValue};
 use rules::{FieldPattern, Rules, Tolerance};
 use shoal_rmw::Outcome;

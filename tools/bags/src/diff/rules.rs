@@ -1,6 +1,6 @@
 //! The fields that a comparison ignores, and their tolerances.
 
-use crate::{full_topic, FieldPath, PathStep};
+use crate::{FieldPath, PathStep, full_topic};
 use std::cell::Cell;
 use std::str::FromStr;
 

@@ -6,11 +6,11 @@
 
 use super::chunk::Chunk;
 use super::closed::{Closed, ClosedFiles};
-use super::description::{append_record, Description};
+use super::description::{Description, append_record};
 use super::fs::{is_missing, remove, replace};
 use super::histories::Histories;
 use super::writer::{Compression, McapWriter, Written};
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::topic::Topic;
 use mcap::records::Metadata;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 
 use super::records::HEAD;
 use super::sender::Sender;
-use mcap::records::{op, MessageIndex, MessageIndexEntry};
+use mcap::records::{MessageIndex, MessageIndexEntry, op};
 use std::collections::BTreeMap;
 use std::ops::Range;
 

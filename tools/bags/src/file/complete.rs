@@ -14,9 +14,9 @@
 //! different footers, and the summary may lack the newest chunk. Nothing has to be cleaned up.
 
 use super::fs::{total_length, write_all};
-use super::index::{push_schema, Index};
-use super::records::{push, set_length, HEAD, PRIVATE};
-use mcap::records::{op, ChunkIndex, DataEnd, Footer};
+use super::index::{Index, push_schema};
+use super::records::{HEAD, PRIVATE, push, set_length};
+use mcap::records::{ChunkIndex, DataEnd, Footer, op};
 use std::fs::File;
 use std::io::{Result, Seek, SeekFrom};
 
@@ -137,11 +137,7 @@ impl OpenEnd {
         let statistics = data_end + statistics;
         let chunks = index.chunks.len();
         *self = OpenEnd { data_end, statistics, footer, length, shape: shape(index), chunks, ..*self };
-        if is_before_old {
-            truncate(file, length)
-        } else {
-            write_at(file, data_end + size, &[&self.footer])
-        }
+        if is_before_old { truncate(file, length) } else { write_at(file, data_end + size, &[&self.footer]) }
     }
 
     /// Puts a chunk index in the place of the footer, and the footer after it.
@@ -215,11 +211,7 @@ fn spans_pages(offset: u64, length: usize) -> bool {
 
 /// How far a footer has to move from this offset to be within one page.
 fn gap_before_footer(offset: u64) -> u64 {
-    if spans_pages(offset, FOOTER) {
-        PAGE - offset % PAGE
-    } else {
-        0
-    }
+    if spans_pages(offset, FOOTER) { PAGE - offset % PAGE } else { 0 }
 }
 
 fn write_at(mut file: &File, offset: u64, pieces: &[&[u8]]) -> Result<()> {

@@ -4,10 +4,10 @@
 
 use super::records::push;
 use super::writer::{McapWriter, Written};
-use crate::error::{at, Result};
-use crate::topic::yaml::quoted;
+use crate::error::{Result, at};
 use crate::topic::Topic;
-use mcap::records::{op, Metadata, MetadataIndex};
+use crate::topic::yaml::quoted;
+use mcap::records::{Metadata, MetadataIndex, op};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 

@@ -2,7 +2,7 @@
 
 use super::packed::{self, FileCompression};
 use crate::check::frame::is_zero;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::os::unix::fs::FileExt;

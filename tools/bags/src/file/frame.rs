@@ -1,9 +1,9 @@
 //! Reads MCAP records from an untrusted file. Memory is allocated only for bytes that the file really has.
 
-use super::records::{self, fits, HEAD};
+use super::records::{self, HEAD, fits};
 use binrw::BinReaderExt;
 use crc32fast::Hasher;
-use mcap::records::{op, ChunkHeader, Record};
+use mcap::records::{ChunkHeader, Record, op};
 use std::fs::File;
 use std::io::{Cursor, Error, Read, Result};
 use std::os::unix::fs::FileExt;

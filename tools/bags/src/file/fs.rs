@@ -6,7 +6,7 @@
 
 use crate::error::at;
 use nix::errno::Errno;
-use nix::fcntl::{fcntl, FcntlArg};
+use nix::fcntl::{FcntlArg, fcntl};
 use std::fs::File;
 use std::io::{IoSlice, Read, Result, Write};
 use std::os::unix::fs::FileExt;

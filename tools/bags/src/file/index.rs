@@ -1,9 +1,9 @@
 //! Collects and serializes the summary section of an MCAP file: its topics, message counts and indexes.
 
-use super::records::{push, push_with, HEAD};
+use super::records::{HEAD, push, push_with};
 use mcap::records::{
-    op, AttachmentIndex, Channel, ChunkIndex, DataEnd, Footer, MetadataIndex, Record, SchemaHeader, Statistics,
-    SummaryOffset,
+    AttachmentIndex, Channel, ChunkIndex, DataEnd, Footer, MetadataIndex, Record, SchemaHeader, Statistics,
+    SummaryOffset, op,
 };
 use std::collections::BTreeMap;
 use std::io::{Error, Result};

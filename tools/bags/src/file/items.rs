@@ -3,11 +3,11 @@
 //!
 //! Lengths inside a chunk are not trusted: memory is allocated only for bytes that the chunk really has.
 
-use super::frame::{decompressed, CrcReader, MAX_PARSED_RECORD_BYTES};
-use super::records::{self, parse, HEAD, MESSAGE_FIELDS, PRIVATE};
+use super::frame::{CrcReader, MAX_PARSED_RECORD_BYTES, decompressed};
+use super::records::{self, HEAD, MESSAGE_FIELDS, PRIVATE, parse};
 use super::sender::Sender;
-use mcap::records::{op, ChunkHeader, MessageHeader, Record};
-use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
+use mcap::records::{ChunkHeader, MessageHeader, Record, op};
+use std::io::{BufReader, Error, ErrorKind, Read, Result, copy, sink};
 
 /// The most message bytes that a reader keeps in memory from one chunk.
 pub(crate) const MAX_KEPT_BYTES: u64 = 1 << 30;
@@ -77,11 +77,7 @@ impl<'a> Items<'a> {
             self.room = left.ok_or_else(|| invalid("its messages have more than 1 GB together"))?;
             return exactly(&mut self.from, length);
         }
-        if copy(&mut (&mut self.from).take(length), &mut sink())? == length {
-            Ok(Vec::new())
-        } else {
-            Err(truncated())
-        }
+        if copy(&mut (&mut self.from).take(length), &mut sink())? == length { Ok(Vec::new()) } else { Err(truncated()) }
     }
 
     /// The offset in the chunk at which the last record ends.
@@ -118,11 +114,7 @@ pub(crate) fn check_size(bytes: u64) -> Result<()> {
 
 pub(crate) fn exactly(from: &mut impl Read, length: u64) -> Result<Vec<u8>> {
     let mut data = Vec::with_capacity(length.min(MAX_PREALLOCATED_BYTES) as usize);
-    if from.take(length).read_to_end(&mut data)? as u64 == length {
-        Ok(data)
-    } else {
-        Err(truncated())
-    }
+    if from.take(length).read_to_end(&mut data)? as u64 == length { Ok(data) } else { Err(truncated()) }
 }
 
 fn truncated() -> Error {

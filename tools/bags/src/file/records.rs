@@ -1,9 +1,9 @@
 //! The layout of MCAP records, and how they are parsed and serialized. The crate `mcap` defines their fields.
 
-use binrw::{BinWrite, BinWriterExt};
-use mcap::records::{op, MessageHeader, Record};
-use std::io::{Cursor, Read, Result, Seek, SeekFrom};
 use FieldKind::{Fixed, Long, Short, Texts};
+use binrw::{BinWrite, BinWriterExt};
+use mcap::records::{MessageHeader, Record, op};
+use std::io::{Cursor, Read, Result, Seek, SeekFrom};
 
 /// The size of a record header: a 1-byte opcode and an 8-byte length.
 pub(crate) const HEAD: usize = 9;

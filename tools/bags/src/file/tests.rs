@@ -4,7 +4,7 @@ use super::bag::{BagWriter, FORMAT};
 use super::chunk::{Chunk, Stamp};
 use super::sender::Sender;
 use super::writer::Compression;
-use crate::topic::{profile, Topic};
+use crate::topic::{Topic, profile};
 use mcap::records::op;
 use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use shoal_rmw::Qos;

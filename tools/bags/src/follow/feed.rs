@@ -4,9 +4,9 @@
 //! and those are skipped. `shoal record` locks the file that it writes, and a follower then `knows_its_writer`. At the
 //! end of the data, the outcome is `EndOfStream` (complete), `Broken` (incomplete) or `TimedOut` (more may come).
 
-use super::follower::{wait_for, McapFollower, Next};
+use super::follower::{McapFollower, Next, wait_for};
 use super::messages::channel;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
 use crate::file::index::Schema;
 use crate::file::packed;

@@ -2,11 +2,11 @@
 
 use super::growth::{Growth, PollCounts};
 use super::messages::{MessageParser, ParseStep};
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
 use crate::file::index::Index;
 use mcap::{McapError, Message};
-use shoal_rmw::{is_interrupted, Outcome};
+use shoal_rmw::{Outcome, is_interrupted};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

@@ -1,10 +1,10 @@
 //! Tracks how much of a growing file consists of complete records.
 
-use crate::file::packed::{unpacked, FileCompression};
-use crate::file::records::{parse, HEAD};
+use crate::file::packed::{FileCompression, unpacked};
+use crate::file::records::{HEAD, parse};
 use crate::file::writer::LIBRARY_PREFIX;
 use crate::file::{frame, fs};
-use mcap::records::{op, Header, Record};
+use mcap::records::{Header, Record, op};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
 use std::os::unix::fs::FileExt;

@@ -2,12 +2,12 @@
 
 use crate::file::index::{Index, Schema};
 use crate::file::items::{Item, Items, MAX_KEPT_BYTES};
-use crate::file::records::{self, parse, MESSAGE_FIELDS};
-use mcap::records::{op, MessageHeader, Record};
+use crate::file::records::{self, MESSAGE_FIELDS, parse};
+use mcap::records::{MessageHeader, Record, op};
 use mcap::sans_io::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::{Channel, Message};
-use std::collections::btree_map::{BTreeMap, Entry};
 use std::collections::VecDeque;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::io::{Error, Result};
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 
 use super::follower::{McapFollower, Next};
 use shoal_rmw::{Interrupt, Outcome};
-use shoal_test_support::{isolated, TempDir};
+use shoal_test_support::{TempDir, isolated};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;

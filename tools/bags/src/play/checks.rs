@@ -6,7 +6,7 @@ use super::options::{ClockOptions, PlayOptions};
 use crate::read::bag::Bag;
 use crate::read::embedded::Embedded;
 use crate::read::gaps;
-use crate::read::metadata::{self, folder_of, Metadata};
+use crate::read::metadata::{self, Metadata, folder_of};
 use crate::read::numbered::is_own;
 use crate::read::topics::{Topic, Topics};
 use crate::topic::overrides::{self, Override};
@@ -33,10 +33,10 @@ pub(super) fn has_topics(topics: &Topics, options: &PlayOptions) -> Result<()> {
     if missing.is_empty() && !topics.list.is_empty() {
         return Ok(());
     }
-    if missing.is_empty() {
-        if let Some(problem) = topics.problems.first() {
-            return Err(PlayError::Unreadable { path: named(options), reason: problem.clone() });
-        }
+    if missing.is_empty()
+        && let Some(problem) = topics.problems.first()
+    {
+        return Err(PlayError::Unreadable { path: named(options), reason: problem.clone() });
     }
     let wanted = if missing.is_empty() { "that was asked for".to_owned() } else { missing.join(", ") };
     let names: BTreeSet<_> = topics.seen.iter().map(|(name, _)| name).collect();

@@ -4,7 +4,7 @@ use super::options::ClockOptions;
 use super::publishers::PlayedTopic;
 use crate::topic::types;
 use shoal_message::{CdrWriter, Scalar};
-use shoal_rmw::{Node, Qos, Result, CDR_LITTLE_ENDIAN};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Node, Qos, Result};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

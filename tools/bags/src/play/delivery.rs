@@ -5,7 +5,7 @@ use super::publishers::PlayedTopic;
 use super::report::Undelivered;
 use crate::topic::installed;
 use shoal_client::counts;
-use shoal_rmw::{graph, Context, Gid, History, Kind, Result};
+use shoal_rmw::{Context, Gid, History, Kind, Result, graph};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 

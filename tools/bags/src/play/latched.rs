@@ -35,11 +35,7 @@ impl Latched {
             let oldest = kept.pop_front().and_then(|oldest| self.messages.remove(&oldest));
             self.size -= oldest.map_or(0, |oldest| size_of::<Message>() + oldest.data.len());
         }
-        if self.size > MAX_KEPT_BYTES {
-            self.take()
-        } else {
-            Vec::new()
-        }
+        if self.size > MAX_KEPT_BYTES { self.take() } else { Vec::new() }
     }
 
     /// Removes and returns all kept messages, in bag order.

@@ -1,7 +1,7 @@
 //! The settings of a player.
 
 use crate::topic::full_topic;
-use crate::topic::selection::{full_name, Selection, SelectionError};
+use crate::topic::selection::{Selection, SelectionError, full_name};
 use shoal_client::StepOptions;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -5,8 +5,8 @@
 //! log times to the wall clock. An `offer` is a played topic with its publishers.
 
 use super::clock::{self, Clock};
-use super::control::{Control, Item, ALL_STEPS};
-use super::delivery::{unmatched, EarlierLosses};
+use super::control::{ALL_STEPS, Control, Item};
+use super::delivery::{EarlierLosses, unmatched};
 use super::error::{PlayError, Result};
 use super::lock_step::Stepper;
 use super::options::PlayOptions;
@@ -207,11 +207,9 @@ impl Player {
             return Ok(());
         }
         let is_message = at.next.take().is_some_and(|message| self.send(&message, on_event));
-        if is_message {
-            if let Some(stepper) = &mut self.stepper {
-                stepper.settle(&self.control, on_event)?;
-                self.count_step(at);
-            }
+        if is_message && let Some(stepper) = &mut self.stepper {
+            stepper.settle(&self.control, on_event)?;
+            self.count_step(at);
         }
         Ok(())
     }
@@ -230,10 +228,10 @@ impl Player {
         self.control.wait(Some(until), at.next.is_none());
         // After the process was stopped, shift the schedule instead of sending all overdue messages in a burst.
         let lost = Instant::now().saturating_duration_since(until);
-        if lost > SUSPENSION_THRESHOLD {
-            if let Some(schedule) = &mut at.schedule {
-                schedule.delay_by(lost);
-            }
+        if lost > SUSPENSION_THRESHOLD
+            && let Some(schedule) = &mut at.schedule
+        {
+            schedule.delay_by(lost);
         }
     }
 
@@ -320,10 +318,10 @@ impl Player {
     /// Publishes a message. Returns false if it belongs to no topic that is played.
     fn send(&mut self, message: &Message, on_event: OnEvent<'_>) -> bool {
         let Some(Some(offer)) = message.topic.and_then(|topic| self.topics.get_mut(topic)) else { return false };
-        if offer.moves_clock {
-            if let Some(clock) = &mut self.clock {
-                clock.publish(message.time);
-            }
+        if offer.moves_clock
+            && let Some(clock) = &mut self.clock
+        {
+            clock.publish(message.time);
         }
         // `sender` identifies the recorded publisher. `admit` assigns one of the player's publishers to a new sender.
         if let Some(warning) = offer.admit(&self.node, message.sender) {

@@ -41,10 +41,10 @@ impl Position {
         if requests.has_seeked {
             self.next = None;
         }
-        if (requests.rate, requests.paused) != (before.rate, before.paused) {
-            if let Some(schedule) = &mut self.schedule {
-                schedule.change(now, requests.rate, requests.paused);
-            }
+        if (requests.rate, requests.paused) != (before.rate, before.paused)
+            && let Some(schedule) = &mut self.schedule
+        {
+            schedule.change(now, requests.rate, requests.paused);
         }
         requests.paused != before.paused
     }
@@ -69,10 +69,6 @@ impl Position {
     pub(super) fn due(&self, now: Instant) -> Option<Instant> {
         let message = self.next.as_ref()?;
         let schedule = self.schedule?;
-        if self.requests.steps > 0 {
-            Some(now)
-        } else {
-            schedule.moment_of(message.time)
-        }
+        if self.requests.steps > 0 { Some(now) } else { schedule.moment_of(message.time) }
     }
 }

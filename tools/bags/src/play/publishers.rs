@@ -6,7 +6,7 @@
 use super::versions;
 use crate::file::sender::Sender;
 use crate::read::topics::Topic;
-use crate::topic::{is_valid, Serialized};
+use crate::topic::{Serialized, is_valid};
 use shoal_rmw::tools::installed_keys;
 use shoal_rmw::{Durability, Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
 use std::collections::{HashMap, HashSet};

@@ -251,11 +251,7 @@ impl Prefetcher {
     }
 
     fn max_overlap(&self) -> u64 {
-        if self.has_clock_resets || self.is_own {
-            MAX_OVERLAP_NS
-        } else {
-            MAX_FOREIGN_OVERLAP_NS
-        }
+        if self.has_clock_resets || self.is_own { MAX_OVERLAP_NS } else { MAX_FOREIGN_OVERLAP_NS }
     }
 
     /// Whether this is a latched message that another tool has repeated in a later file, with its original log time.
@@ -275,10 +271,10 @@ impl Prefetcher {
             self.push(Item::Jump(time))?;
         } else if time.saturating_sub(before) > MAX_GAP_NS {
             let offset = time.saturating_sub(self.merge.times.map_or(0, |(first, _)| first));
-            if self.is_first_round {
-                if let Some(note) = checks::gap(&self.options, time - before, offset) {
-                    self.push(Item::Warning(note))?;
-                }
+            if self.is_first_round
+                && let Some(note) = checks::gap(&self.options, time - before, offset)
+            {
+                self.push(Item::Warning(note))?;
             }
             if self.options.lock_step.is_some() {
                 self.push(Item::Jump(time))?;
@@ -288,11 +284,7 @@ impl Prefetcher {
     }
 
     fn push(&self, item: Item) -> Queued {
-        if self.control.push(item) {
-            Ok(())
-        } else {
-            Err(Cancelled)
-        }
+        if self.control.push(item) { Ok(()) } else { Err(Cancelled) }
     }
 
     /// Queues messages. Latched messages from before `start` get `start` as their time, so they are due at once.

@@ -1,6 +1,6 @@
 //! The services of rosbag2's player. Each service responds after the player has handled the request.
 
-use super::control::{Control, PlayRequests, ALL_STEPS, RATES};
+use super::control::{ALL_STEPS, Control, PlayRequests, RATES};
 use crate::services::interfaces::{Fields, Value};
 use crate::services::server::Call;
 

@@ -7,8 +7,8 @@
 use crate::read::message::Message;
 use crate::read::topics::Topic;
 use crate::topic::offer::TRANSFORMS;
-use shoal_rmw::tools::MAX_KEYS;
 use shoal_rmw::Key;
+use shoal_rmw::tools::MAX_KEYS;
 use std::collections::{HashMap, HashSet, VecDeque};
 
 /// The depth with which tf2 subscribes to static transforms.

@@ -5,14 +5,14 @@
 //! whatever the bytes are. This player does the same, unless the installed type cannot decode the bytes, or the
 //! existing subscriptions want only the recorded version.
 
-use crate::decode::value::DecodeError;
 use crate::decode::Decoder;
+use crate::decode::value::DecodeError;
 use crate::read::topics::Topic;
 use crate::topic::installed::installed_type;
 use crate::topic::layout::can_read;
 use crate::topic::types::{recorded_model, with_fields};
-use shoal_message::{describe_differences, TypeHash, TypeModel};
-use shoal_rmw::{graph, Context, Kind, Result};
+use shoal_message::{TypeHash, TypeModel, describe_differences};
+use shoal_rmw::{Context, Kind, Result, graph};
 use std::collections::HashSet;
 
 /// The type hash with which to publish `topic` under `name`, and a warning. `installed` is the hash on this machine.

@@ -6,15 +6,15 @@
 
 use super::custom_data;
 use super::listing::Listing;
-use super::metadata::{self, folder_of, Metadata};
+use super::metadata::{self, Metadata, folder_of};
 use super::numbered::{
-    ends_with, is_own, name_and_number, numbered, recording_of, state_of, unpacked_path, Recording, State,
-    PACKED_ENDINGS,
+    PACKED_ENDINGS, Recording, State, ends_with, is_own, name_and_number, numbered, recording_of, state_of,
+    unpacked_path,
 };
 use super::truncation::whole_version;
 use crate::check::contents::Contents;
 use crate::check::summarize;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::{format, packed};
 use crate::record::report::{CLOCK_RESETS, SNAPSHOTS_OVERLAP};
 use crate::topic::yaml::Node;

@@ -1,13 +1,13 @@
 //! Reads the messages of one MCAP chunk, or a run of messages that are stored outside of chunks.
 
 use super::message::Message;
-use super::source::{chunk_header, OpenMcap};
+use super::source::{OpenMcap, chunk_header};
 use super::topics::Channels;
 use crate::file::frame::Frame;
-use crate::file::items::{exactly, Item, Items, MAX_KEPT_BYTES};
-use crate::file::records::{message_header, MESSAGE_FIELDS};
+use crate::file::items::{Item, Items, MAX_KEPT_BYTES, exactly};
+use crate::file::records::{MESSAGE_FIELDS, message_header};
 use crate::file::sender::Sender;
-use mcap::records::{op, ChunkHeader, MessageHeader};
+use mcap::records::{ChunkHeader, MessageHeader, op};
 use std::io::{Error, Result};
 
 /// An uncompressed chunk with more bytes than this is read message by message, to bound memory.

@@ -1,7 +1,7 @@
 //! Detects truncated copies (*short copies*) of a bag, by comparing its files with the counts in `metadata.yaml`.
 
-use super::metadata::{folder_of, Metadata};
-use super::numbered::{name_and_number, numbered, recording_of, state_of, State};
+use super::metadata::{Metadata, folder_of};
+use super::numbered::{State, name_and_number, numbered, recording_of, state_of};
 use crate::check::contents::{Contents, Ending};
 use crate::check::summary;
 use std::collections::BTreeMap;

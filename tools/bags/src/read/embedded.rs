@@ -5,11 +5,11 @@
 use crate::check::summary::footer;
 use crate::file::description::{RECORD, RECORD_TEXT};
 use crate::file::frame::{Frame, MAX_PARSED_RECORD_BYTES};
-use crate::file::packed::{unpacked, FileCompression};
-use crate::file::records::{parse, HEAD};
+use crate::file::packed::{FileCompression, unpacked};
+use crate::file::records::{HEAD, parse};
 use crate::file::writer::LIBRARY_PREFIX;
 use crate::topic::yaml::{self, Node};
-use mcap::records::{op, Metadata, Record};
+use mcap::records::{Metadata, Record, op};
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;

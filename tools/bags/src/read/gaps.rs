@@ -1,6 +1,6 @@
 //! Warns about missing or duplicated messages, based on a bag's file list and the `custom_data` in its metadata.
 
-use super::bag::{recordings_among, Bag};
+use super::bag::{Bag, recordings_among};
 use crate::record::losses::Losses;
 use crate::record::report::{CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
 use crate::topic::yaml::Node;

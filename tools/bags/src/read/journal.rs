@@ -2,12 +2,12 @@
 
 use super::message::{Described, Message, Messages, ReadProblem, Survey};
 use super::topics::{Channels, FileChannels, Topics};
-use crate::error::{at, Result};
+use crate::error::{Result, at};
 use crate::file::index::span;
 use crate::file::sender::Sender;
 use crate::topic::{profile, types};
 use mcap::records::{MessageHeader, Record};
-use shoal_rmw::tools::{kept, JournalFile, JournalMessage};
+use shoal_rmw::tools::{JournalFile, JournalMessage, kept};
 use std::path::{Path, PathBuf};
 
 /// A journal file has one topic, which gets this channel ID.

@@ -4,11 +4,11 @@ use super::lookback::Lookback;
 use super::message::{Message, Messages, ReadProblem, Survey};
 use super::order::Order;
 use super::outline::Outline;
-use super::source::{chunk_header, OpenMcap};
+use super::source::{OpenMcap, chunk_header};
 use super::topics::{Channels, FileChannels, Topics};
-use crate::error::{at, Result};
+use crate::error::{Result, at};
 use crate::file::frame::Frame;
-use crate::file::items::{check_size, Items};
+use crate::file::items::{Items, check_size};
 use mcap::records::op;
 use std::sync::Arc;
 

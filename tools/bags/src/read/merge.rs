@@ -4,7 +4,7 @@
 //! only files that overlap in time are open together. `open` first *surveys* each file for its topics and times, and
 //! `next` then returns the messages. A *packed* file is compressed as a whole.
 
-use super::bag::{recordings_among, Bag};
+use super::bag::{Bag, recordings_among};
 use super::listing::Listing;
 use super::lookback::Lookback;
 use super::mcap_file::McapFile;
@@ -166,10 +166,10 @@ impl Merge {
                 times = span(times, survey.times);
                 self.is_described = self.is_described && survey.is_described;
                 let Some((first, last)) = survey.times else { continue };
-                if survey.is_described {
-                    if let Some((_, end)) = ends {
-                        self.timeline.step_back = self.timeline.step_back.max(end.saturating_sub(first));
-                    }
+                if survey.is_described
+                    && let Some((_, end)) = ends
+                {
+                    self.timeline.step_back = self.timeline.step_back.max(end.saturating_sub(first));
                 }
                 ends = Some((ends.map_or(first, |(begin, _)| begin), last));
             }
@@ -192,11 +192,12 @@ impl Merge {
     fn survey(&mut self, path: &Path, metadata: Option<&Metadata>, listing: &Arc<Listing>) -> Result<Survey> {
         let is_packed = packed::is_packed(path);
         // Decompressing every file of a long bag would delay playback, so the times come from `metadata.yaml`.
-        if is_packed && self.unpacked.is_some() {
-            if let Some(times) = metadata.and_then(Metadata::times) {
-                self.topics.has_repeats = true;
-                return Ok(Survey { times: Some(times), is_described: false, messages: None });
-            }
+        if is_packed
+            && self.unpacked.is_some()
+            && let Some(times) = metadata.and_then(Metadata::times)
+        {
+            self.topics.has_repeats = true;
+            return Ok(Survey { times: Some(times), is_described: false, messages: None });
         }
         let store = Store::open(path)?;
         if is_packed && self.unpacked.is_none() {

@@ -4,10 +4,10 @@ use crate::check::summary::footer;
 use crate::file::bag::{OWN_RECORD, RECORDING};
 use crate::file::frame::{Frame, MAX_PARSED_RECORD_BYTES};
 use crate::file::fs;
-use crate::file::packed::{unpacked, FileCompression};
-use crate::file::records::{parse, HEAD};
+use crate::file::packed::{FileCompression, unpacked};
+use crate::file::records::{HEAD, parse};
 use crate::file::writer::LIBRARY_PREFIX;
-use mcap::records::{op, Record};
+use mcap::records::{Record, op};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -40,11 +40,7 @@ pub(crate) fn recording_of(file: &Path) -> Recording {
 
 /// The path without the ending of a compression.
 pub(super) fn unpacked_path(file: &Path) -> PathBuf {
-    if ends_with(file, PACKED_ENDINGS) {
-        file.with_extension("")
-    } else {
-        file.to_owned()
-    }
+    if ends_with(file, PACKED_ENDINGS) { file.with_extension("") } else { file.to_owned() }
 }
 
 /// The value of `key` in the record `name`, among the metadata records that follow the header of a file.

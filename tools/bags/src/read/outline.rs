@@ -2,14 +2,14 @@
 //!
 //! A closed file has this information in its summary section. Otherwise the record headers are scanned one by one.
 
-use super::source::{chunk_header, message_time, OpenMcap};
+use super::source::{OpenMcap, chunk_header, message_time};
 use super::topics::Channels;
 use crate::check::summary::footer;
 use crate::file::histories::{Histories, History};
 use crate::file::index::span;
 use crate::file::items::MAX_KEPT_BYTES;
 use crate::file::records::repeated;
-use mcap::records::{op, ChunkIndex, Record};
+use mcap::records::{ChunkIndex, Record, op};
 use std::collections::BTreeMap;
 use std::io::Result;
 

@@ -1,6 +1,6 @@
 //! Random access to an MCAP file.
 
-use crate::error::{at, Result};
+use crate::error::{Result, at};
 use crate::file::frame::{self, Frame};
 use crate::file::fs::{self, FileRange};
 use mcap::records::ChunkHeader;

@@ -6,7 +6,7 @@ use super::message::{Described, Message, Messages, ReadProblem, Survey};
 use super::topics::{Channels, FileChannels, Topics};
 use super::truncation::Truncation;
 use super::unpack::Unpacked;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::fs::beside;
 use crate::file::index::Index;
 use crate::file::packed::FileCompression;
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{sync_channel, Receiver, SyncSender};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The query thread collects messages until they have this many bytes, and then sends them as one batch.
@@ -112,7 +112,7 @@ impl Database {
             return None;
         }
         let total = self.connection().query_row("SELECT count(*) FROM messages", [], |row| row.get(0));
-        total.ok()
+        total.ok().map(i64::unsigned_abs)
     }
 
     /// The topics without their counts, and the number of all messages.

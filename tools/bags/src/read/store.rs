@@ -9,7 +9,7 @@ use super::source::OpenMcap;
 use super::sqlite::Database;
 use super::topics::{FileChannels, Topics};
 use super::unpack::Unpacked;
-use crate::error::{at, Result};
+use crate::error::{Result, at};
 use crate::file::format::{self, Storage};
 use crate::file::packed::is_compressed;
 use crate::topic::selection::Selection;

@@ -11,8 +11,8 @@ use crate::topic::selection::{Seen, Selection};
 use crate::topic::yaml::Node;
 use crate::topic::{full_topic, installed, offer, types};
 use mcap::records::{Channel, Record};
-use shoal_message::msg::full_type_name;
 use shoal_message::TypeModel;
+use shoal_message::msg::full_type_name;
 use shoal_rmw::tools::installed_keys;
 use shoal_rmw::{Durability, Key, KeyFields, Qos, TypeHash, TypeInfo};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -173,11 +173,11 @@ impl Topics {
         if edit.is_removed {
             return None;
         }
-        if self.is_for_nodes {
-            if let Some(why) = unreadable(&encoding, &type_name) {
-                self.problems.extend(is_new.then(|| format!("{} cannot be played: {why}", name.escape_debug())));
-                return None;
-            }
+        if self.is_for_nodes
+            && let Some(why) = unreadable(&encoding, &type_name)
+        {
+            self.problems.extend(is_new.then(|| format!("{} cannot be played: {why}", name.escape_debug())));
+            return None;
         }
         // The topic is selected and readable. Find its type hash, QoS profiles and key fields.
         let text = |name| channel.metadata.get(name).map_or("", String::as_str);

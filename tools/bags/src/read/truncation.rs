@@ -1,9 +1,9 @@
 //! Recognizes a truncated SQLite file, and the truncated copy of a compressed file.
 
-use super::numbered::{state_of, State, PACKED_ENDINGS};
+use super::numbered::{PACKED_ENDINGS, State, state_of};
 use crate::file::format::Storage;
 use crate::file::fs::beside;
-use crate::file::packed::{unpacked, FileCompression};
+use crate::file::packed::{FileCompression, unpacked};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read;
@@ -100,7 +100,7 @@ impl Truncation {
 /// The ID of the last row that begins in this part of a page.
 fn last_row(page: &[u8]) -> Option<u64> {
     let (header, offsets) = page.split_at_checked(8).filter(|(header, _)| header[0] == TABLE_LEAF)?;
-    let offsets = offsets.chunks_exact(2).take(big_endian(&header[3..5]) as usize);
+    let offsets = offsets.as_chunks::<2>().0.iter().take(big_endian(&header[3..5]) as usize);
     let start = offsets.map(|offset| big_endian(offset) as usize).filter(|offset| *offset < page.len()).max()?;
     // A row begins with two varints: its size and its ID. Each byte has 7 bits, and the last byte is below 0x80.
     let id = page[start..].split_inclusive(|byte| *byte < 0x80).nth(1).filter(|id| id[id.len() - 1] < 0x80)?;

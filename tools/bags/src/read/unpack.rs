@@ -5,10 +5,10 @@
 //! There the copy of a database has a name until it is open. If the process is killed before that, the next process
 //! that decompresses a file removes the leftover.
 
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::fs;
-use crate::file::packed::{unpacked, FileCompression};
-use nix::fcntl::{AtFlags, AT_FDCWD};
+use crate::file::packed::{FileCompression, unpacked};
+use nix::fcntl::{AT_FDCWD, AtFlags};
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::fd::AsRawFd;
@@ -82,7 +82,7 @@ impl Unpacked {
                 Ok(0) => return Ok(self),
                 Ok(size) => size,
                 Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                    return Ok(Unpacked { is_truncated: true, ..self })
+                    return Ok(Unpacked { is_truncated: true, ..self });
                 }
                 Err(error) => return Err(at("decompress", path)(error)),
             };

@@ -6,17 +6,17 @@
 //! A bag that was saved in memory is copied to a hidden folder, synced, renamed, and only then removed from memory. If
 //! the recorder is killed on the way, the next recorder finds the bag in memory and begins again.
 
-use super::cause::{SaveCause, REPETITION_PERIOD};
+use super::cause::{REPETITION_PERIOD, SaveCause};
 use super::output::free_space;
 use super::report::{Event, OnEvent};
 use super::saved;
-use crate::error::{at, Error, Result};
-use nix::sys::statfs::{statfs, TMPFS_MAGIC};
+use crate::error::{Error, Result, at};
+use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use std::collections::HashMap;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 

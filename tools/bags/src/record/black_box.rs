@@ -5,19 +5,19 @@
 //! next to `current`, which the [`Archive`] then puts on the disk. A *repetition* is an incident with the same cause as
 //! a recent one, as in a restart loop. Its bag is the first to be dropped when room is short.
 
-use super::archive::{discard, prepare_memory, Archive, Job, COPYING, MAX_WAITING, REMOVING};
-use super::cause::{describe_deaths, Departures, RecentDeaths, SaveCause, SAVED_BECAUSE};
+use super::archive::{Archive, COPYING, Job, MAX_WAITING, REMOVING, discard, prepare_memory};
+use super::cause::{Departures, RecentDeaths, SAVED_BECAUSE, SaveCause, describe_deaths};
 use super::control::Requests;
 use super::hangs::Hangs;
 use super::options::BlackBoxOptions;
 use super::output::free_space;
 use super::report::{Event, OnEvent};
 use super::saved::{self, Reason, Saved};
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::bag::BagWriter;
 use crate::file::fs;
 use shoal_client::Deaths;
-use shoal_rmw::{graph, Context, Kind};
+use shoal_rmw::{Context, Kind, graph};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
@@ -221,13 +221,13 @@ impl BlackBox {
     /// Records the nodes that have died. Tools with hidden nodes do not count.
     pub(super) fn watch_graph(&mut self, context: &Context) -> Result<()> {
         self.deaths.check_graph(context)?;
-        if !self.has_warned_of_ends {
-            if let Some(node) = self.deaths.first_unwatched() {
-                self.warn_of_ends(&format!(
+        if !self.has_warned_of_ends
+            && let Some(node) = self.deaths.first_unwatched()
+        {
+            self.warn_of_ends(&format!(
                 "the kernel cannot be asked how {node} ends: its process is in another PID namespace, runs on an older \
                  release or is one of too many, or Linux is older than 6.15"
             ));
-            }
         }
         let entries = graph::entries(context)?;
         self.hangs.update(&entries);
@@ -362,8 +362,8 @@ fn lock_folder(folder: &Path) -> Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::closed::Retention;
     use crate::Compression;
+    use crate::file::closed::Retention;
     use shoal_test_support::TempDir;
 
     #[test]

@@ -7,8 +7,8 @@ use super::losses::Losses;
 use crate::error::{Error, Result};
 use crate::services::interfaces::{Fields, Value};
 use crate::services::server::Call;
-use shoal_rmw::{is_interrupted, GuardCondition, Outcome};
-use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
+use shoal_rmw::{GuardCondition, Outcome, is_interrupted};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 

@@ -5,17 +5,17 @@
 
 use super::losses::RecentLosses;
 use super::offers::Offers;
-use super::options::{RecordOptions, MAX_DEPTH};
+use super::options::{MAX_DEPTH, RecordOptions};
 use super::seen::{SeenTopics, TopicKey};
 use crate::error::Result;
 use crate::topic::installed::Definitions;
 use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::Selection;
-use crate::topic::{profile, types, Topic};
+use crate::topic::{Topic, profile, types};
 use nix::time::ClockId;
 use shoal_client::{FirstMessages, FoundPublisher, TapOptions};
 use shoal_rmw::tools::Start;
-use shoal_rmw::{graph, Kind, Node, Qos, Reliability};
+use shoal_rmw::{Kind, Node, Qos, Reliability, graph};
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 use std::path::PathBuf;

@@ -1,12 +1,12 @@
 //! Syncs the bag to disk in a separate thread, so that recording continues meanwhile.
 
 use super::control::Answer;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::bag::BagWriter;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{channel, Receiver, Sender};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 
 /// The handle of the sync thread. The thread ends once the handle is dropped and all flushes are answered.

@@ -7,10 +7,10 @@
 //! A new *episode* begins whenever the clock is set back. Readers sort a file by log time, so all topics finish the
 //! old episode before a new file begins for the next one.
 
-use super::clock::{wall_time, LogClock};
+use super::clock::{LogClock, wall_time};
 use super::discovery::{Found, NewTopic};
 use super::losses::Losses;
-use super::options::{RecordOptions, MAX_DEPTH};
+use super::options::{MAX_DEPTH, RecordOptions};
 use super::output::Output;
 use super::report::{Event, OnEvent};
 use super::seen::TopicKey;
@@ -106,10 +106,8 @@ impl Intake {
             let tap = Tap::new(&self.node, &key.name, key.type_info(), tap);
             self.topics
                 .insert(index, RecordedTopic::new(key.clone(), tap, channel, self.buffer, self.is_for_lock_step));
-            if !is_defined {
-                if let Some(text) = warning {
-                    on_event(Event::Warning(text));
-                }
+            if !is_defined && let Some(text) = warning {
+                on_event(Event::Warning(text));
             }
             joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone() });
         }
@@ -274,10 +272,10 @@ impl Intake {
     }
 
     fn write_waiting_latched(&mut self, number: usize, logged: Option<u64>, output: &mut Output) {
-        if !self.is_paused {
-            if let Some(logged) = logged {
-                self.topics[number].write_waiting_latched(output, logged);
-            }
+        if !self.is_paused
+            && let Some(logged) = logged
+        {
+            self.topics[number].write_waiting_latched(output, logged);
         }
     }
 

@@ -2,8 +2,8 @@
 //!
 //! A *repetition* is an incident with the same cause as a recent one, as when a node keeps crashing and restarting.
 
-use super::cause::{SaveCause, REPETITION_PERIOD};
-use crate::error::{at, Result};
+use super::cause::{REPETITION_PERIOD, SaveCause};
+use crate::error::{Result, at};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -74,7 +74,7 @@ pub(super) fn list(folder: &Path) -> Result<Vec<Saved>> {
 /// The name of the bag that is saved after these.
 pub(super) fn next_name(saved: &[Saved], reason: Reason, is_repetition: bool, time: SystemTime) -> String {
     let number = saved.iter().map(|bag| bag.number).max().map_or(1, |last| last.saturating_add(1));
-    let time = jiff::Zoned::try_from(time).unwrap_or_default().strftime(TIME_FORMAT);
+    let time = jiff::ZonedDateTime::try_from(time).unwrap_or_default().strftime(TIME_FORMAT);
     let again = if is_repetition { AGAIN } else { "" };
     format!("{number:04}_{time}_{}{again}", reason.name())
 }

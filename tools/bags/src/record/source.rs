@@ -6,7 +6,7 @@
 //! `take` appends a message to the MCAP chunk that is being filled. `accept` then keeps it there, or removes it again.
 //! The *log time* (`Stamp::received`) orders the bag. An *episode* is a period in which the clock was not set back.
 
-use super::clock::{wall_time, LogClock};
+use super::clock::{LogClock, wall_time};
 use super::latched::{EarlierLatched, Latched, LatchedHistory};
 use super::losses::RecentLosses;
 use super::output::Output;
@@ -18,7 +18,7 @@ use crate::file::chunk::{Chunk, Stamp};
 use crate::topic::offer::TRANSFORMS;
 use shoal_client::Tap;
 use shoal_rmw::tools::Origin;
-use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Result};
+use shoal_rmw::{Error, Gid, KeyFields, Kind, LagBounds, Result, graph};
 
 /// The recorder's view of a topic. Its `tap` has the subscriptions: they read all publishers, and make none wait.
 pub(super) struct RecordedTopic {

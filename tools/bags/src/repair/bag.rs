@@ -5,16 +5,16 @@
 //! old counts still show what is missing. A *short copy* is a file that was truncated after it was recorded.
 
 use super::description;
-use super::file::{repair, Repaired};
+use super::file::{Repaired, repair};
 use super::stock;
 use crate::check::contents::{Contents, Ending};
 use crate::check::{summarize, validate};
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
-use crate::read::bag::{is_empty, Bag};
+use crate::read::bag::{Bag, is_empty};
 use crate::read::custom_data::{HAD_FEWER_MESSAGES, WAS_MISSING};
 use crate::read::embedded::Embedded;
-use crate::read::metadata::{self, folder_of, Metadata};
+use crate::read::metadata::{self, Metadata, folder_of};
 use crate::read::numbered::is_own;
 use crate::read::sqlite::has_log;
 use crate::read::truncation::whole_version;

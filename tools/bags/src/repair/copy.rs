@@ -3,11 +3,11 @@
 use super::rewrite::Rewrite;
 use crate::check::contents::Contents;
 use crate::check::scan::Scan;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::format;
 use crate::file::fs::{self, beside, create_fresh};
 use std::fs::File;
-use std::os::unix::fs::{fchown, MetadataExt};
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// A temporary file next to the original. It is removed on drop unless it has replaced the original.

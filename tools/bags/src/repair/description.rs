@@ -3,13 +3,13 @@
 
 use super::stock::{self, fresh, is_entry_of, new_topic};
 use crate::check::contents::{Contents, TopicContents};
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::fs::{beside, replace};
 use crate::file::index::span;
 use crate::read::bag::Bag;
 use crate::read::custom_data::{self, WAS_CORRUPTED, WAS_TRUNCATED};
 use crate::read::listing::Listing;
-use crate::read::metadata::{self, folder_of, Metadata, TOP};
+use crate::read::metadata::{self, Metadata, TOP, folder_of};
 use crate::topic::profile;
 use crate::topic::yaml::Node;
 use std::collections::BTreeMap;

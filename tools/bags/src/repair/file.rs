@@ -4,7 +4,7 @@ use super::copy::RepairedCopy;
 use super::description;
 use crate::check::contents::Contents;
 use crate::check::scan::Scan;
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
 use crate::file::fs;
 use std::fs::{File, OpenOptions};

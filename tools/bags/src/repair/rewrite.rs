@@ -4,18 +4,18 @@
 //! would vouch for bytes that may be corrupted.
 
 use crate::check::scan::Section;
-use crate::error::{at, Result};
+use crate::error::{Result, at};
 use crate::file::chunk::{Chunk, Stamp};
 use crate::file::description::append_record;
 use crate::file::fs::FileRange;
 use crate::file::index::Index;
 use crate::file::items::{Item, Items};
-use crate::file::records::{push, PRIVATE};
+use crate::file::records::{PRIVATE, push};
 use crate::file::sender::Sender;
 use crate::file::writer::{Compression, McapWriter};
 use crate::read::custom_data::REPAIR_RECORD;
 use crate::record::report::INCOMPLETE;
-use mcap::records::{op, ChunkIndex, Header, MessageHeader, Metadata};
+use mcap::records::{ChunkIndex, Header, MessageHeader, Metadata, op};
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;

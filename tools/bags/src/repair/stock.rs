@@ -9,7 +9,7 @@ use crate::file::fs::beside;
 use crate::file::packed::FileCompression;
 use crate::read::bag::Bag;
 use crate::read::custom_data;
-use crate::read::metadata::{folder_of, resolve, Metadata, TOP};
+use crate::read::metadata::{Metadata, TOP, folder_of, resolve};
 use crate::read::store::{embedded_metadata, has_compressed_messages};
 use crate::topic::yaml::{self, Node};
 use crate::topic::{full_topic, profile};

@@ -3,7 +3,7 @@
 //! With the environment variable `SHOAL_EVERY_BYTE`, the tests cut each file at every byte of its last 8 KB and at 500
 //! others. Without it they try a part of that. They always change 500 bytes of each file.
 
-use super::file::{repair, Repaired};
+use super::file::{Repaired, repair};
 use crate::check::contents::Ending;
 use crate::check::validate;
 use crate::file::bag::BagWriter;
@@ -11,10 +11,10 @@ use crate::file::chunk::{Chunk, Stamp};
 use crate::file::writer::Compression;
 use crate::follow::follower::{McapFollower, Next};
 use crate::topic::Topic;
-use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::Summary;
+use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use shoal_rmw::Outcome;
-use shoal_test_support::{isolated_with, sized, through, tries_every_byte, Rng, TempDir};
+use shoal_test_support::{Rng, TempDir, isolated_with, sized, through, tries_every_byte};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -103,11 +103,7 @@ fn ends(whole: &[u8], compression: Compression) -> Vec<usize> {
 }
 
 fn tries() -> u64 {
-    if tries_every_byte() {
-        500
-    } else {
-        sized(10, 50)
-    }
+    if tries_every_byte() { 500 } else { sized(10, 50) }
 }
 
 /// Runs a test in a process of its own that may take 64 MB of memory. The tests write to shared memory, where waiting
@@ -198,11 +194,7 @@ fn flip(folder: &Path, compression: Compression) -> Vec<String> {
             return wrong("the repair has kept an altered message");
         }
         let is_right = kept + MESSAGES_OF_CHUNK as usize >= all.len() && after.messages() == found.len() as u64;
-        if is_right {
-            None
-        } else {
-            wrong(&format!("{kept} are left, {after:?}"))
-        }
+        if is_right { None } else { wrong(&format!("{kept} are left, {after:?}")) }
     };
     (0..sized(50, 500)).filter_map(one).collect()
 }

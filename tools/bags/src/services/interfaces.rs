@@ -6,7 +6,7 @@
 
 use crate::topic::installed;
 use shoal_message::msg::parse_definition;
-use shoal_message::{CdrCursor, CdrWriter, Container, Element, Scalar, TypeModel, CDR_LITTLE_ENDIAN, PLACEHOLDER};
+use shoal_message::{CDR_LITTLE_ENDIAN, CdrCursor, CdrWriter, Container, Element, PLACEHOLDER, Scalar, TypeModel};
 use std::collections::BTreeMap;
 
 /// The name, request fields and response fields of Jazzy's service types. The unlisted types have no fields.

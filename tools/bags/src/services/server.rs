@@ -2,7 +2,7 @@
 
 use super::interfaces::{self, Fields, Layout};
 use crate::topic::Serialized;
-use shoal_rmw::{wait, Error, GuardCondition, Node, Qos, Result, Service, TypeInfo, Waitable};
+use shoal_rmw::{Error, GuardCondition, Node, Qos, Result, Service, TypeInfo, Waitable, wait};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 

@@ -1,7 +1,7 @@
 //! Whether one version of a type can read the serialized messages of another. CDR has no names, so only the order and
 //! the kinds of the values count.
 
-use shoal_message::{Container, Element, Scalar, TypeModel, MAX_NESTING};
+use shoal_message::{Container, Element, MAX_NESTING, Scalar, TypeModel};
 
 /// The most parts of a layout. Without a limit, a short definition with nested types could expand to billions.
 const MAX_PARTS: usize = 1 << 16;

@@ -2,7 +2,7 @@
 
 use super::yaml::{self, Node};
 use super::{full_topic, offer};
-use crate::error::{at, Error, Result};
+use crate::error::{Error, Result, at};
 use shoal_rmw::{History, Qos};
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -71,8 +71,7 @@ mod tests {
     #[test]
     fn a_profile_is_written_as_rosbag2_writes_it() {
         let latched = Qos { depth: 1, durability: Durability::TransientLocal, ..Qos::default() };
-        let text =
-            "- history: 1\n  depth: 1\n  reliability: 1\n  durability: 1\n  deadline:\n    sec: 9223372036\n    \
+        let text = "- history: 1\n  depth: 1\n  reliability: 1\n  durability: 1\n  deadline:\n    sec: 9223372036\n    \
                     nsec: 854775807\n  lifespan:\n    sec: 9223372036\n    nsec: 854775807\n  liveliness: 1\n  \
                     liveliness_lease_duration:\n    sec: 9223372036\n    nsec: 854775807\n  \
                     avoid_ros_namespace_conventions: false";

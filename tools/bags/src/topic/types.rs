@@ -1,6 +1,6 @@
 //! The types and type hashes that bags store. A subscription matches a publisher only if their type hashes are equal.
 
-use shoal_message::{idl, msg, Element, Field, Scalar, TypeHash, TypeModel};
+use shoal_message::{Element, Field, Scalar, TypeHash, TypeModel, idl, msg};
 use shoal_rmw::TypeInfo;
 use std::collections::HashMap;
 
@@ -69,11 +69,7 @@ pub(crate) fn renamed(model: &TypeModel, new_name: &str) -> Option<TypeModel> {
 
 /// Formats a type hash for a bag. The text is empty if there is no hash.
 pub(crate) fn text(hash: &TypeHash) -> String {
-    if hash.is_known() {
-        hash.to_string()
-    } else {
-        String::new()
-    }
+    if hash.is_known() { hash.to_string() } else { String::new() }
 }
 
 /// The type of `/clock`. Its hash has never changed.

@@ -44,7 +44,7 @@ pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
 pub(crate) fn read_edited_text(path: &Path) -> std::io::Result<String> {
     let bytes = read_bytes(path)?;
     let utf16 = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>())
+        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
     };
     let text = match bytes[..] {
         [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
@@ -263,11 +263,7 @@ impl Node {
 fn key_text(key: &str) -> String {
     let is_word = key.starts_with(|c: char| c.is_ascii_lowercase()) && super::is_word(key);
     let is_value = matches!(key, "true" | "false" | "yes" | "no" | "on" | "off" | "null" | "y" | "n");
-    if is_word && !is_value {
-        key.to_owned()
-    } else {
-        quoted(key)
-    }
+    if is_word && !is_value { key.to_owned() } else { quoted(key) }
 }
 
 /// Formats a string as a double-quoted YAML scalar on one line.

@@ -28,7 +28,7 @@ pub fn read(context: &Context, name: &str) -> Option<(Vec<u8>, Duration)> {
 /// # Errors
 /// Usually there is no space. The outdated file is removed, because it would mislead the next bridge.
 pub fn save(context: &Context, name: &str, value: &impl serde::Serialize) -> io::Result<()> {
-    let bytes = postcard::to_extend(value, Vec::new()).map_err(io::Error::other);
+    let bytes = postcard::to_vec(value).map_err(io::Error::other);
     let written = bytes.and_then(|bytes| context.dir().replace(name, &bytes));
     written.inspect_err(|_| drop(context.dir().unlink(name)))
 }
@@ -48,7 +48,7 @@ pub fn open_or_create(context: &Context, name: &str) -> io::Result<(File, bool)>
 
 /// The little-endian words in these bytes.
 pub fn words(bytes: &[u8]) -> impl Iterator<Item = u64> + '_ {
-    bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes))
+    bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes)
 }
 
 /// Overwrites one record in a file of records. `N` has to be a power of two, so that no record spans two pages. If the
@@ -76,11 +76,7 @@ impl Record {
         let offset = self.index * size_of_val(&bytes) as u64;
         let is_read = self.file.read_exact_at(bytes.as_flattened_mut(), offset).is_ok();
         let [hash, values @ ..] = bytes.map(u64::from_le_bytes);
-        if is_read && hash == self.hash {
-            values
-        } else {
-            [0; 7]
-        }
+        if is_read && hash == self.hash { values } else { [0; 7] }
     }
 
     /// Replaces the record.

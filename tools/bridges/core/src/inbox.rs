@@ -1,8 +1,8 @@
 //! The channel from other threads to the main loop of a bridge.
 
 use shoal_rmw::{Callback, GuardCondition};
-use std::sync::mpsc::{channel, Receiver, Sender};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, channel};
 
 /// Sends events to the main loop, from any thread.
 pub struct Inbox<Event> {

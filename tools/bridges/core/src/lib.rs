@@ -8,7 +8,7 @@
 //!
 //! Start at [`program`], which is the `main` function of a bridge. [`local`] has the proxies, and reads the messages of
 //! local publishers. [`view`] applies the user's rules, and [`status`] is what a bridge reports about itself.
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 pub mod endpoint;
 pub mod files;

@@ -4,8 +4,8 @@ use shoal_rmw::tools::neighbours::localhost;
 use shoal_rmw::{Context, ContextOptions, Detail, Discovery, Error, Gid, GuardCondition, Kind, Node, Result};
 use std::collections::HashSet;
 use std::os::unix::fs::MetadataExt;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 pub use localhost::{DDS_NODE, ZENOH_NODE};
 

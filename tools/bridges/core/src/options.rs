@@ -146,11 +146,7 @@ impl FromStr for Address {
 impl Address {
     /// The prefix that Zenoh uses for this kind of address.
     pub fn protocol(&self) -> &'static str {
-        if self.is_tls {
-            "tls"
-        } else {
-            "tcp"
-        }
+        if self.is_tls { "tls" } else { "tcp" }
     }
 }
 

@@ -110,7 +110,11 @@ pub fn main<P: Program>() -> ExitCode {
 /// Does what the command line asks for, and returns the exit status.
 fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     if let Some(dir) = &cli.dir {
-        std::env::set_var("SHOAL_DIR", dir);
+        // SAFETY: no other thread runs yet.
+        #[expect(unsafe_code)]
+        unsafe {
+            std::env::set_var("SHOAL_DIR", dir)
+        };
     }
     if cli.status {
         return print_status(cli.domain, cli.json).map(|()| 0);

@@ -2,8 +2,8 @@
 //! the side channels of what it names, such as a service's event topic, or `/parameter_events` for parameter services.
 
 use crate::rule::{Class, Direction, Rule};
-use shoal_rmw::action_names::action_of;
 use shoal_rmw::Kind;
+use shoal_rmw::action_names::action_of;
 
 /// With introspection, a service publishes its requests and responses on a topic with this suffix.
 const SERVICE_EVENT: &str = "/_service_event";

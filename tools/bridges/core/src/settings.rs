@@ -203,9 +203,11 @@ impl Settings {
         if !path.is_file() {
             match read_text(path)? {
                 text if text.contains('\0') => {
-                    return Err(SettingsError::Content { path: path.into(), reason: "it is not text".into() })
+                    return Err(SettingsError::Content { path: path.into(), reason: "it is not text".into() });
                 }
-                text => std::env::set_var(KEPT_TEXT, text),
+                // SAFETY: the supervisor calls this before it starts a thread.
+                #[expect(unsafe_code)]
+                text => unsafe { std::env::set_var(KEPT_TEXT, text) },
             }
         }
         Ok(())

@@ -6,7 +6,7 @@ use crate::rules::Refusal;
 use crate::time::wall;
 use crate::traffic::{Counters, Traffic};
 use shoal_rmw::tools::read_note;
-use shoal_rmw::{graph, Context, Result};
+use shoal_rmw::{Context, Result, graph};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Instant;
 

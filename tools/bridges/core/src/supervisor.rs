@@ -3,15 +3,15 @@
 //! The worker writes a byte (a *beat*) to its standard output each second. Without beats, the supervisor decides by the
 //! worker's CPU time whether it hangs or is only slow. The kernel kills the worker when the supervisor exits.
 
-use nix::sys::signal::{kill, Signal};
-use nix::unistd::{getppid, Pid};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, getppid};
 use shoal_client::ending_signals;
 use shoal_rmw::procfs;
 use signal_hook::iterator::Signals;
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
 /// The environment variable that passes the supervisor's process ID to the worker.
@@ -233,7 +233,7 @@ fn wants_cpu(pid: u32) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shoal_test_support::{until, Process};
+    use shoal_test_support::{Process, until};
 
     #[test]
     fn a_worker_gets_45_seconds_of_cpu_time_also_on_an_overloaded_computer() {

@@ -1,6 +1,6 @@
 //! The clocks of a bridge.
 
-use nix::time::{clock_gettime, ClockId};
+use nix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::ops::{Add, Sub};
 use std::time::{Duration, SystemTime};

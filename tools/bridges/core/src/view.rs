@@ -73,11 +73,7 @@ impl View {
 
     /// The name that a local topic or service has on the network.
     pub fn to_network(&self, kind: Kind, name: &str) -> String {
-        if self.is_exempt(kind, name) {
-            name.to_owned()
-        } else {
-            self.namespace.to_network(name)
-        }
+        if self.is_exempt(kind, name) { name.to_owned() } else { self.namespace.to_network(name) }
     }
 
     /// The name that a topic or service of the network has in the domain. `None`: it is outside the bridge's namespace.

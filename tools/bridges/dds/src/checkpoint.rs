@@ -2,7 +2,7 @@
 //! file is a hash table of records with seven words each. On a collision, the newer record displaces the older one.
 
 use shoal_bridge_core::files::Record;
-use shoal_bridge_core::time::{timestamp, Time};
+use shoal_bridge_core::time::{Time, timestamp};
 use shoal_rmw::{Gid, ServiceInfo};
 use std::fs::File;
 use std::sync::Arc;

@@ -268,7 +268,7 @@ impl Deliveries {
         let can_repair_burst = unacknowledged.min(self.depth) > MESSAGES_PER_HEARTBEAT;
         // A new reader gets its first heartbeat from Fast DDS, which tells it where to start.
         let answers = reader.acknowledged.is_some() && !reader.is_silent(now);
-        can_repair_burst && answers && self.written % MESSAGES_PER_HEARTBEAT == 0
+        can_repair_burst && answers && self.written.is_multiple_of(MESSAGES_PER_HEARTBEAT)
     }
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {

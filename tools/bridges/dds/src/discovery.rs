@@ -7,15 +7,15 @@
 use crate::announcement::{self, Announcement, Announcements};
 use crate::entity::{Guid, ParticipantId};
 use crate::error::Result;
-use crate::fast_dds::{is_own, DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher};
+use crate::fast_dds::{DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher, is_own};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::names::from_dds;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_rmw::{Durability, History, Kind, Qos, TypeHash};
 use std::collections::{HashMap, HashSet};
-use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 

@@ -42,7 +42,7 @@ impl Environment {
             other => {
                 return Err(Error::Setting(format!(
                     "ROS_AUTOMATIC_DISCOVERY_RANGE is {other:?}: set it to SUBNET, LOCALHOST, OFF or SYSTEM_DEFAULT"
-                )))
+                )));
             }
         };
         let peers = variable("ROS_STATIC_PEERS");

@@ -2,8 +2,8 @@
 //! of other bridges, which the DDS bridge must not duplicate.
 
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::{proxy_keys, Key};
-use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHashes};
+use shoal_bridge_core::handover::{Key, proxy_keys};
+use shoal_bridge_core::local::graph::{TypeHashes, is_bridge_node, slots_for_proxies};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;

@@ -4,7 +4,7 @@
 //! pause all announcements while a peer is unidentified, which it is until its own announcement shows its form.
 
 use crate::discovery::Graph;
-use crate::entity::{peer_name, ParticipantId};
+use crate::entity::{ParticipantId, peer_name};
 use crate::error::Result;
 use crate::fast_dds::{announce_for_humble, announces_for_humble, clear_unidentified_peers, unidentified_peers};
 use crate::participants::Participants;

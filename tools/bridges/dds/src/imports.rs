@@ -8,13 +8,13 @@
 //! its field `shown` has the keys of the other bridges' proxies.
 
 use crate::announcement::AnnouncedNode;
-use crate::discovery::{is_ros_name, Graph};
-use crate::entity::{Guid, Ignored, ParticipantId, ANNOUNCEMENT_DELAY};
+use crate::discovery::{Graph, is_ros_name};
+use crate::entity::{ANNOUNCEMENT_DELAY, Guid, Ignored, ParticipantId};
 use crate::exports::Exports;
 use crate::failover::Failover;
 use crate::keys;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::{self, site_key, Key, OVERLAP, SITE_BITS};
+use shoal_bridge_core::handover::{self, Key, OVERLAP, SITE_BITS, site_key};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;

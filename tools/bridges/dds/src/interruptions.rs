@@ -20,8 +20,7 @@ const REDISCOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 const CALLS: &str = "calls that were open or made during an interruption of DDS may get no response";
 const MESSAGES: &str = "messages that were published during an interruption of DDS may be lost";
-const HISTORY: &str =
-    "messages that were published during an interruption of DDS may be lost, and latched DDS readers get the history again";
+const HISTORY: &str = "messages that were published during an interruption of DDS may be lost, and latched DDS readers get the history again";
 
 /// At most this many DDS endpoints that have left are recognized if they return.
 const MAX_ABSENT: usize = 1024;
@@ -46,11 +45,7 @@ fn counterpart(remote: &Endpoint) -> (Kind, &'static str) {
 }
 
 fn loss_in_outage(remote: &Endpoint) -> &'static str {
-    if matches!(remote.kind, Kind::Client | Kind::Service) {
-        CALLS
-    } else {
-        MESSAGES
-    }
+    if matches!(remote.kind, Kind::Client | Kind::Service) { CALLS } else { MESSAGES }
 }
 
 /// What an outage may cost a DDS endpoint. `None`: it communicates with none of the local endpoints.

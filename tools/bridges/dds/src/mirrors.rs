@@ -9,14 +9,14 @@
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
 use crate::exports::Export;
-use crate::fast_dds::{is_own, DdsNode, DdsService, DdsWriter};
+use crate::fast_dds::{DdsNode, DdsService, DdsWriter, is_own};
 use crate::nodes::Nodes;
 use crate::outgoing_calls::callers::new_caller;
 use crate::participants::Participants;
 use crate::routes::Routes;
 use crate::writer::WriterFactory;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_rmw::{Durability, Gid, Kind};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

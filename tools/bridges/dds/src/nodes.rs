@@ -4,7 +4,7 @@
 use crate::error::Result;
 use crate::fast_dds::DdsNode;
 use crate::participants::Participants;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_rmw::Gid;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -69,10 +69,8 @@ impl Nodes {
         self.departed.retain(|_, (_, node)| node.strong_count() > 0);
         self.participants.retain(|gid, index| {
             let stays = is_living(gid);
-            if !stays {
-                if let Some((name, node, _)) = self.mirrors.get(gid) {
-                    self.departed.insert(name.clone(), (*index, Arc::downgrade(node)));
-                }
+            if !stays && let Some((name, node, _)) = self.mirrors.get(gid) {
+                self.departed.insert(name.clone(), (*index, Arc::downgrade(node)));
             }
             stays
         });

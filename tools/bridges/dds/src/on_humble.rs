@@ -7,6 +7,8 @@ use shoal_bridge_core::member::Stop;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::program::{Exit, Failure, Program};
 use shoal_bridge_core::settings::Settings;
+// Only the other distributions use these crates. Cargo would warn of them.
+use {cxx as _, libloading as _};
 
 const REFUSAL: &str = "the DDS bridge does not run on ROS 2 Humble. Run `shoal bridge --dds --humble` in a container \
                        with Jazzy or newer that shares /dev/shm and the network with this one. It connects the Humble \

@@ -9,17 +9,17 @@
 //! nodes and their peers, as an old process would, and new nodes get a new participant.
 
 use crate::announcement;
-use crate::discovery::{own_participant, Discovery, Graph};
+use crate::discovery::{Discovery, Graph, own_participant};
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{add_announcement_writer, add_own, DdsNode, DdsWriter, Mute, Participant, ParticipantFactory};
+use crate::fast_dds::{DdsNode, DdsWriter, Mute, Participant, ParticipantFactory, add_announcement_writer, add_own};
 use crate::imports::DDS_NODE;
 use crate::views::Views;
 use crate::writer::WriterFactory;
 use parking_lot::Mutex;
 use shoal_bridge_core::member::Site;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use std::sync::Arc;
 use std::time::Duration;
 

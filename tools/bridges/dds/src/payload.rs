@@ -1,6 +1,6 @@
 //! Serialized messages, as the bridge passes them between DDS and the domain.
 
-use shoal_bridge_core::endpoint::{Serialized, HEADER};
+use shoal_bridge_core::endpoint::{HEADER, Serialized};
 use shoal_rmw::tools::Relayed;
 
 /// `rmw_cyclonedds_cpp` puts a client ID and a sequence number before the body of each request and response.

@@ -15,7 +15,7 @@ use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{BridgeKind, Handover};
 use shoal_bridge_core::losses;
 use shoal_bridge_core::memory::history;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_bridge_core::view::View;
 use shoal_rmw::{Context, Kind, LossCause, Node};
 use std::collections::{BTreeSet, HashMap, HashSet};

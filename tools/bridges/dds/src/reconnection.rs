@@ -5,17 +5,17 @@
 //! through a [`Startup`]. The bridge also logs what an interruption may have cost.
 
 use crate::discovery::Graph;
-use crate::entity::{peer_name, ParticipantId};
+use crate::entity::{ParticipantId, peer_name};
 use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::exports::Exports;
 use crate::fast_dds::ACKNOWLEDGEMENTS;
 use crate::imports::{Import, Imports};
-use crate::interruptions::{loss_of, Interruptions};
+use crate::interruptions::{Interruptions, loss_of};
 use crate::mirrors::Mirrors;
 use crate::routes::Routes;
 use shoal_bridge_core::losses;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_rmw::{Kind, LossCause};
 use std::collections::HashSet;
 use std::net::Ipv4Addr;

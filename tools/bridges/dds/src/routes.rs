@@ -6,8 +6,8 @@ use crate::error::Result;
 use crate::events::Inbox;
 use crate::fast_dds::ACKNOWLEDGEMENTS;
 use crate::imports::Imports;
-use crate::incoming_calls::action_calls::ActionCalls;
 use crate::incoming_calls::IncomingCalls;
+use crate::incoming_calls::action_calls::ActionCalls;
 use crate::inward::Inward;
 use crate::outgoing_calls::OutgoingCalls;
 use crate::outward::Outward;
@@ -16,7 +16,7 @@ use shoal_bridge_core::member::Member;
 use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Rejections;
-use shoal_bridge_core::time::{least, now, Time};
+use shoal_bridge_core::time::{Time, least, now};
 use std::sync::Arc;
 use std::time::Duration;
 

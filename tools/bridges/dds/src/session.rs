@@ -6,14 +6,14 @@
 
 use crate::checkpoint::Checkpoint;
 use crate::discovery::Graph;
-use crate::entity::{peer_name, Guid, ANNOUNCEMENT_DELAY};
+use crate::entity::{ANNOUNCEMENT_DELAY, Guid, peer_name};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::exports::{Export, Exports, CALL_DEPTH};
+use crate::exports::{CALL_DEPTH, Export, Exports};
 use crate::failover::{self, Failover};
-use crate::fast_dds::{announces_for_humble, ParticipantFactory, ACKNOWLEDGEMENTS};
+use crate::fast_dds::{ACKNOWLEDGEMENTS, ParticipantFactory, announces_for_humble};
 use crate::humble::HumblePeers;
-use crate::imports::{bridges, Imports, Inputs};
+use crate::imports::{Imports, Inputs, bridges};
 use crate::interruptions::Interruptions;
 use crate::keys;
 use crate::mirrors::Mirrors;
@@ -30,13 +30,13 @@ use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::{DdsStatus, Status};
-use shoal_bridge_core::time::{least, now, Time};
+use shoal_bridge_core::time::{Time, least, now};
 use shoal_rmw::tools::read_note;
 use shoal_rmw::{Detail, Kind, Qos};
 use std::collections::HashSet;
 use std::net::Ipv4Addr;
-use std::sync::mpsc::Receiver;
 use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 
 /// The loop handles at most this many events before it checks the graphs again.
 const MAX_EVENT_BATCH: usize = 1024;
@@ -218,13 +218,13 @@ impl Session {
         for peer in imports.unchecked.difference(&before.unchecked) {
             log::warn!("{}: {UNCHECKED_TYPES}", peer_name(*peer));
         }
-        if !self.has_warned_of_forwarder {
-            if let Some(node) = imports.forwarded_twice(exports) {
-                self.has_warned_of_forwarder = true;
-                log::warn!(
-                    "this bridge forwards the node {node:?}, and another bridge shows it on DDS too. {TWO_FORWARDERS}"
-                );
-            }
+        if !self.has_warned_of_forwarder
+            && let Some(node) = imports.forwarded_twice(exports)
+        {
+            self.has_warned_of_forwarder = true;
+            log::warn!(
+                "this bridge forwards the node {node:?}, and another bridge shows it on DDS too. {TWO_FORWARDERS}"
+            );
         }
         self.reconnection.report_interruptions(before, &imports, exports);
         let known = before.troubles();

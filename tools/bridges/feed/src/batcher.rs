@@ -9,17 +9,17 @@
 
 use crate::filter::FilterQueues;
 use crate::frame::{Entry, Id, Item, Position, Receipt};
-use crate::interface::{Step, TooLong, MAX_SHORT_BYTES};
+use crate::interface::{MAX_SHORT_BYTES, Step, TooLong};
 use crate::upstream::Upstream;
-use crate::work::{Work, POLL};
+use crate::work::{POLL, Work};
 use shoal_bridge_core::local::cursor::{Cursor, End, Limits};
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::stream::Stream;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Traffic;
-use shoal_rmw::tools::{Demand, Peeked};
 use shoal_rmw::Result;
+use shoal_rmw::tools::{Demand, Peeked};
 use std::time::Duration;
 
 /// A message of this age that a newer one has replaced is outdated, and not merely part of a burst.

@@ -140,7 +140,7 @@ impl Delivery {
         lost: &UpstreamLosses,
     ) -> Traffic {
         let counted_at = lost.history.counted_ago.map(|ago| now - ago);
-        let end_of_earlier_feed = Some(self.earlier.at).filter(|_| self.earlier != Watermark::default());
+        let end_of_earlier_feed = (self.earlier != Watermark::default()).then_some(self.earlier.at);
         let missing = advance_count(&mut self.missing_at_start, &lost.history.missing_at_start);
         sink.count_lost_history(missing, counted_at.max(end_of_earlier_feed));
         let of_history = advance_count(&mut self.lost_history, &lost.history.lost);

@@ -16,7 +16,7 @@ use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::stream::Stream;
 use shoal_rmw::filter::SerializedFilter;
 use shoal_rmw::tools::Peeked;
-use shoal_rmw::{Key, Result, KEEP_ALL_DEPTH};
+use shoal_rmw::{KEEP_ALL_DEPTH, Key, Result};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 /// At least this many unconfirmed messages are tracked, which is as many as a publisher's ring can hold.

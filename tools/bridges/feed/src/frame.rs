@@ -26,8 +26,8 @@
 use serde::{Deserialize, Serialize};
 pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
-use shoal_rmw::tools::Demand;
 use shoal_rmw::Gid;
+use shoal_rmw::tools::Demand;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -149,13 +149,11 @@ pub struct HistoryLosses {
 }
 
 impl UpstreamLosses {
-    fn append_to(&self, bytes: Vec<u8>) -> postcard::Result<Vec<u8>> {
+    fn append_to(&self, bytes: &mut Vec<u8>) {
         if !self.history.lost.is_empty() || !self.history.missing_at_start.is_empty() {
-            postcard::to_extend(&(&self.live, &self.history), bytes)
+            append(&(&self.live, &self.history), bytes);
         } else if !self.live.is_empty() {
-            postcard::to_extend(&self.live, bytes)
-        } else {
-            Ok(bytes)
+            append(&self.live, bytes);
         }
     }
 
@@ -283,20 +281,24 @@ pub struct Receipt {
     pub open: Vec<u64>,
 }
 
+fn append(part: &impl Serialize, bytes: &mut Vec<u8>) {
+    // Nothing in a frame can fail to be written to a vector.
+    let _ = postcard::to_extend(part, bytes);
+}
+
 impl Frame {
     /// Encodes the frame as the attachment of a Zenoh sample.
     pub fn to_bytes(&self) -> Vec<u8> {
-        // Nothing in a frame can fail to be written to a vector.
-        let mut bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
+        let mut bytes = Vec::new();
+        append(self, &mut bytes);
         let Some(extension) = &self.extension else { return bytes };
-        bytes = postcard::to_extend(extension, bytes).unwrap_or_default();
+        append(extension, &mut bytes);
         match (&self.body, extension) {
-            (FrameBody::Accept(Accept { held, .. }), _) if !held.is_empty() => {
-                postcard::to_extend(held, bytes).unwrap_or_default()
-            }
-            (_, Extension::Entries(timing)) => timing.lost_upstream.append_to(bytes).unwrap_or_default(),
-            _ => bytes,
+            (FrameBody::Accept(Accept { held, .. }), _) if !held.is_empty() => append(held, &mut bytes),
+            (_, Extension::Entries(timing)) => timing.lost_upstream.append_to(&mut bytes),
+            _ => {}
         }
+        bytes
     }
 
     /// The opposite of [`to_bytes`](Self::to_bytes). `None`: it is no frame.
@@ -349,7 +351,9 @@ mod tests {
             (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 5, 6, 7, 0]),
         ];
         for (losses, bytes) in cases {
-            assert_eq!(losses.append_to(Vec::new()).as_deref(), Ok(bytes));
+            let mut appended = Vec::new();
+            losses.append_to(&mut appended);
+            assert_eq!(appended, bytes);
             assert_eq!(UpstreamLosses::parse(bytes), losses);
             assert_eq!(postcard::from_bytes::<Range<u64>>(bytes).unwrap_or_default(), losses.live);
         }

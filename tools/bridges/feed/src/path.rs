@@ -9,7 +9,7 @@
 //! On a link whose round trip exceeds twice `MAX_RETURN_DELAY`, a message counts as older than it is, by up to half the
 //! round trip. A message that expires for this reason counts as lost.
 
-use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::time::{Time, least};
 use std::time::Duration;
 
 /// Two clocks are assumed to drift apart by at most one part in this many.

@@ -7,14 +7,14 @@
 //! A position has two counters: `number` counts the feed's entries, and `sequence` the remote publisher's messages.
 
 use crate::delivery::{Arrival, Delivery, StreamInfo};
-use crate::frame::{Accept, Entry, Extension, Feedback, FrameBody, Id, Item, Offer, Receipt, Timing, MAX_READERS};
-use crate::interface::{Lane, LocalSubscription, Sink, Transmit, Watermark, MAX_SHORT_BYTES};
+use crate::frame::{Accept, Entry, Extension, Feedback, FrameBody, Id, Item, MAX_READERS, Offer, Receipt, Timing};
+use crate::interface::{Lane, LocalSubscription, MAX_SHORT_BYTES, Sink, Transmit, Watermark};
 use shoal_bridge_core::memory::history;
-use shoal_bridge_core::time::{least, span, Time};
+use shoal_bridge_core::time::{Time, least, span};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::tools::{is_lossless, Demand};
-use shoal_rmw::{qos_compatible, Qos, Reliability};
+use shoal_rmw::tools::{Demand, is_lossless};
+use shoal_rmw::{Qos, Reliability, qos_compatible};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;

@@ -8,17 +8,17 @@
 
 use crate::batcher::{Batch, Batcher, Capacity};
 use crate::filter::KeyOf;
-use crate::frame::{Accept, Extension, Feedback, FrameBody, Id, Item, Offer, Position, Receipt, Timing, MAX_READERS};
-use crate::interface::{Lane, Step, TooLong, Transmit, MAX_SHORT_BYTES};
+use crate::frame::{Accept, Extension, Feedback, FrameBody, Id, Item, MAX_READERS, Offer, Position, Receipt, Timing};
+use crate::interface::{Lane, MAX_SHORT_BYTES, Step, TooLong, Transmit};
 use crate::path::Path;
-use crate::window::{Sent, Window, BATCH};
+use crate::window::{BATCH, Sent, Window};
 use crate::work::Work;
 use shoal_bridge_core::local::leases::Heartbeat;
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::stream::Stream;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
-use shoal_bridge_core::time::{least, span, Time};
+use shoal_bridge_core::time::{Time, least, span};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::tools::is_lossless;
 use shoal_rmw::{Qos, Result};
@@ -190,11 +190,7 @@ impl FeedSender {
 
     /// Since when the sender waits for an answer to its offer, or for the receipt of a frame.
     pub fn unanswered_since(&self) -> Option<Time> {
-        if self.is_open {
-            self.window.oldest()
-        } else {
-            Some(self.offered.unwrap_or_default())
-        }
+        if self.is_open { self.window.oldest() } else { Some(self.offered.unwrap_or_default()) }
     }
 
     /// Records that the site answers again, over TCP or only over UDP. A feed that can use that protocol retries at

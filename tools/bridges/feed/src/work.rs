@@ -8,8 +8,8 @@
 use crate::frame::Receipt;
 use shoal_bridge_core::local::cursor::Cursor;
 use shoal_bridge_core::local::stream::{Queue, Stream};
-use shoal_rmw::tools::Peeked;
 use shoal_rmw::Result;
+use shoal_rmw::tools::Peeked;
 use std::time::Duration;
 
 /// Local consumers do not wake the bridge, so the bridge polls at this interval while an item is unacknowledged.

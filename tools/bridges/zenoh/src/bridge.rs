@@ -6,7 +6,7 @@
 mod entities;
 mod events;
 
-use crate::error::{link, Error, Result};
+use crate::error::{Error, Result, link};
 use crate::format::{frame, token};
 use crate::gateway::links::Links;
 use crate::gateway::sockets::Gateway;
@@ -36,12 +36,12 @@ use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::{LinkOptions, Options};
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::{Status, StatusWriter};
-use shoal_bridge_core::time::{least, now, Time};
+use shoal_bridge_core::time::{Time, least, now};
 use shoal_bridge_core::traffic::Counters;
-use shoal_rmw::{wait, Waitable};
+use shoal_rmw::{Waitable, wait};
 use std::collections::{HashMap, HashSet};
-use std::sync::mpsc::Receiver;
 use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 use zenoh::sample::{Sample, SampleKind};
 use zenoh::{Session, Wait};
@@ -56,8 +56,7 @@ const TICK: Duration = Duration::from_secs(1);
 /// How long a bridge that is stopping waits for a busy link to send its last messages.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
 
-const NODE_RULES: &str =
-    "a rule names nodes, and a DDS bridge runs too. If a topic or service crosses Zenoh for some nodes \
+const NODE_RULES: &str = "a rule names nodes, and a DDS bridge runs too. If a topic or service crosses Zenoh for some nodes \
                           of two robots, DDS does not carry it for their other nodes. Write rules for topics instead";
 
 /// What the bridge knows of the network's graph.

@@ -5,7 +5,7 @@ use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::outbound::{BACKLOG_WARNING, NOTABLE_WAIT};
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
-use shoal_bridge_core::time::{now, span, Time};
+use shoal_bridge_core::time::{Time, now, span};
 use shoal_bridge_feed::interface::Sink;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::{Encapsulation, Error, Gid, Outgoing, Qos};

@@ -24,5 +24,5 @@ pub use shoal_bridge_core::member::Stop;
 pub use shoal_bridge_core::options::{LinkOptions, Options};
 pub use shoal_bridge_core::rejections::Rejection;
 pub use shoal_bridge_core::settings::Settings;
-pub use shoal_bridge_core::status::{status, Status};
+pub use shoal_bridge_core::status::{Status, status};
 pub use shoal_bridge_core::traffic::Traffic;

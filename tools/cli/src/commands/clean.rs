@@ -96,11 +96,7 @@ fn reap(location: &DomainLocation, observer: &Observer, domain: &str, dry_run: b
     registry.sweep_now();
     let kept: Vec<u64> = self::dead(observer).iter().map(|c| c.id).collect();
     let outcome = |c: &ContextView| {
-        if kept.contains(&c.id) {
-            "kept: subscriptions still have to read what it published"
-        } else {
-            "removed"
-        }
+        if kept.contains(&c.id) { "kept: subscriptions still have to read what it published" } else { "removed" }
     };
     Ok(dead.iter().map(|c| format!("{} {}", context_label(domain, c), outcome(c))).collect())
 }

@@ -1,11 +1,11 @@
 //! `shoal diff`: compares two bags, and shows the first field that differs on each topic.
 
-use crate::format::{count, plain, plain_json, Shortening};
+use crate::format::{Shortening, count, plain, plain_json};
 use crate::frames::warn;
 use crate::problem::Problem;
 use crate::ros2_compat::option_warnings;
-use serde_json::{json, Value};
-use shoal_bags::{diff, Deviation, DiffOptions, DiffReport, Difference, FieldPattern, Remap, Tolerance, TopicReport};
+use serde_json::{Value, json};
+use shoal_bags::{Deviation, DiffOptions, DiffReport, Difference, FieldPattern, Remap, Tolerance, TopicReport, diff};
 use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 
@@ -66,11 +66,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     for note in &report.notes {
         warn(note);
     }
-    if differences(&report).is_empty() {
-        Ok(())
-    } else {
-        Err(Problem::BagsDiffer)
-    }
+    if differences(&report).is_empty() { Ok(()) } else { Err(Problem::BagsDiffer) }
 }
 
 /// The first difference of each topic, the earliest first.
@@ -89,11 +85,7 @@ fn equal_messages(report: &DiffReport) -> u64 {
 }
 
 fn label(name: &str, topic: &TopicReport) -> String {
-    if name == topic.second_name {
-        name.to_owned()
-    } else {
-        format!("{name} against {}", topic.second_name)
-    }
+    if name == topic.second_name { name.to_owned() } else { format!("{name} against {}", topic.second_name) }
 }
 
 fn as_text(options: &Options, report: &DiffReport) -> Vec<String> {

@@ -6,23 +6,23 @@
 use crate::diagnosis::cause::similar_names::closest;
 use crate::format::{count, plain};
 use crate::problem::Problem;
-use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable};
+use crate::ros2_compat::{CompatArgs, CompatOption, CompatTable, no_effect};
 use crate::seconds::seconds;
 use crate::waiting::{Awaited, DelayedExplanation};
 use crate::{contents, place};
-use shoal_bags::{full_topic, DecodeError, Decoder};
-use shoal_client::{ending_signals, FirstMessages, FoundPublisher, Tap, TapOptions};
+use shoal_bags::{DecodeError, Decoder, full_topic};
+use shoal_client::{FirstMessages, FoundPublisher, Tap, TapOptions, ending_signals};
 use shoal_rmw::action_names::{self, FEEDBACK};
-use shoal_rmw::tools::{kept, Start};
+use shoal_rmw::tools::{Start, kept};
 use shoal_rmw::{
-    graph, wait, Context, ContextOptions, Discovery, Durability, EventKind, GuardCondition, Kind, Node, Reliability,
-    Subscription, TypeHash, TypeInfo, Waitable,
+    Context, ContextOptions, Discovery, Durability, EventKind, GuardCondition, Kind, Node, Reliability, Subscription,
+    TypeHash, TypeInfo, Waitable, graph, wait,
 };
 use signal_hook::iterator::Signals;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// How many messages may wait while the output is slow, in addition to the latched messages.
@@ -214,11 +214,7 @@ impl Echo<'_> {
             event.take()?;
         }
         let has_graph_changed = ready[0];
-        if has_graph_changed {
-            self.subscribe(Start::Oldest)
-        } else {
-            Ok(())
-        }
+        if has_graph_changed { self.subscribe(Start::Oldest) } else { Ok(()) }
     }
 
     fn publishers_by_type(&self) -> Result<BTreeMap<Type, Vec<FoundPublisher>>, Problem> {

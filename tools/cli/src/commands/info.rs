@@ -1,12 +1,12 @@
 //! `shoal info`: the start, duration, size and topics of a bag, from its indexes.
 
-use crate::format::{bytes, count, number, plain, plain_json, Side, Table};
+use crate::format::{Side, Table, bytes, count, number, plain, plain_json};
 use crate::problem::Problem;
 use crate::ros2_compat::StorageId;
-use jiff::tz::TimeZone;
 use jiff::Timestamp;
-use serde_json::{json, Value};
-use shoal_bags::{info, Info, TopicContents};
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use shoal_bags::{Info, TopicContents, info};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -86,7 +86,7 @@ fn rate(info: &Info, topic: &TopicContents) -> Option<f64> {
 }
 
 fn format_time(time: u64) -> String {
-    let local = Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_zoned(TimeZone::system());
+    let local = Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_zoned_datetime(TimeZone::system());
     format!("{} ({}.{:09})", local.strftime("%Y-%m-%d %H:%M:%S%.3f %Z"), time / 1_000_000_000, time % 1_000_000_000)
 }
 
@@ -124,11 +124,7 @@ fn topics(info: &Info) -> Vec<String> {
     let mut table = Table::new(&columns, 0);
     for topic in &info.topics {
         let rate = rate(info, topic).map_or("-".into(), |rate| {
-            if rate < 0.1 {
-                format!("{rate:.3} Hz")
-            } else {
-                format!("{} Hz", number(rate))
-            }
+            if rate < 0.1 { format!("{rate:.3} Hz") } else { format!("{} Hz", number(rate)) }
         });
         let mut row = vec![topic.name.clone(), topic.type_name.clone(), topic.messages.to_string(), rate];
         row.extend(has_losses.then(|| info.losses.dropped.get(&topic.name).unwrap_or(&0).to_string()));

@@ -5,12 +5,12 @@
 use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::copies::{self, Copied};
 use crate::diagnosis::names::is_builtin;
-use crate::diagnosis::observe::{full_name, owner, Snapshot};
-use crate::format::{self, bytes, count, fit, life, Side, Table};
+use crate::diagnosis::observe::{Snapshot, full_name, owner};
+use crate::format::{self, Side, Table, bytes, count, fit, life};
 use crate::problem::Problem;
 use crate::{json, place, selection};
-use shoal_registry::{layout_version, ContextLife, Detail, Kind, ObserveError, SlotId};
-use shoal_rmw::action_names::{action_of, is_part, strip_part, SEND_GOAL};
+use shoal_registry::{ContextLife, Detail, Kind, ObserveError, SlotId, layout_version};
+use shoal_rmw::action_names::{SEND_GOAL, action_of, is_part, strip_part};
 use std::collections::{BTreeSet, HashMap};
 use std::io::Write;
 

@@ -3,7 +3,7 @@
 use crate::commands::validate::faults;
 use crate::format::{count, plain};
 use crate::problem::Problem;
-use shoal_bags::{repair_bag, RepairEvent};
+use shoal_bags::{RepairEvent, repair_bag};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 

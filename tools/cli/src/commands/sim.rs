@@ -1,6 +1,6 @@
 //! `shoal sim`: runs a command on a virtual clock. The crate `shoal-sim` does the work.
 
-use crate::diagnosis::observe::{domain_names, full_name, Snapshot};
+use crate::diagnosis::observe::{Snapshot, domain_names, full_name};
 use crate::place;
 use crate::problem::Problem;
 use shoal_registry::Observer;
@@ -13,7 +13,11 @@ use std::process::ExitCode;
 pub fn run(place: &place::Options, options: &Options) -> Result<ExitCode, Problem> {
     // Pass `--domain` on to the command, but leave an unset variable unset for the default domain.
     if place.domain() != "0" || std::env::var_os("ROS_DOMAIN_ID").is_some() {
-        std::env::set_var("ROS_DOMAIN_ID", place.joinable()?.to_string());
+        // SAFETY: no other thread runs yet.
+        #[expect(unsafe_code)]
+        unsafe {
+            std::env::set_var("ROS_DOMAIN_ID", place.joinable()?.to_string())
+        };
     }
     Ok(shoal_sim::run(options, &Host { domains: place.location()?.root, find_nodes }))
 }

@@ -8,15 +8,15 @@ use crate::problem::Problem;
 use crate::ros2_compat::no_effect;
 use crate::seconds::seconds;
 use crate::{contents, frames, parent};
-use base64::prelude::{Engine, BASE64_STANDARD};
-use jiff::tz::TimeZone;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde_json::json;
-use shoal_bags::{full_topic, Decoders, Feed, Message, Next};
+use shoal_bags::{Decoders, Feed, Message, Next, full_topic};
 use shoal_rmw::Outcome;
 use std::collections::HashMap;
 use std::fs::File;
-use std::io::{stderr, stdin, stdout, BufWriter, Write};
+use std::io::{BufWriter, Write, stderr, stdin, stdout};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -219,7 +219,7 @@ impl MessagePrinter<'_> {
 
 fn line(message: &Message<'_>) -> String {
     let received = i128::from(message.log_time);
-    let time = Timestamp::from_nanosecond(received).unwrap_or_default().to_zoned(TimeZone::system());
+    let time = Timestamp::from_nanosecond(received).unwrap_or_default().to_zoned_datetime(TimeZone::system());
     let type_name = message.channel.schema.as_ref().map_or("", |schema| &schema.name);
     let text = format!("{}   {type_name}   {}", message.channel.topic, bytes(message.data.len() as u64));
     format!("{}   {}", time.strftime("%H:%M:%S%.6f"), plain(&text))

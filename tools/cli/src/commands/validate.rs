@@ -2,8 +2,8 @@
 
 use crate::format::{count, plain, plain_json};
 use crate::problem::Problem;
-use serde_json::{json, Value};
-use shoal_bags::{files, remarks, validate, Contents, Ending, Files, Storage};
+use serde_json::{Value, json};
+use shoal_bags::{Contents, Ending, Files, Storage, files, remarks, validate};
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -83,11 +83,7 @@ fn read<'a>(paths: impl Iterator<Item = &'a PathBuf>) -> Result<(Vec<Contents>, 
             Err(error) => errors.push(error.into()),
         }
     }
-    if found.is_empty() && !errors.is_empty() {
-        Err(errors.swap_remove(0))
-    } else {
-        Ok((found, errors))
-    }
+    if found.is_empty() && !errors.is_empty() { Err(errors.swap_remove(0)) } else { Ok((found, errors)) }
 }
 
 /// The report on a file, one fact per line.

@@ -1,10 +1,10 @@
 //! Finds large messages that subscriptions copy, although zero-copy is possible.
 
 use crate::diagnosis::cause::mismatch::is_match;
-use crate::diagnosis::finding::{note, Cause, Finding, Level};
+use crate::diagnosis::finding::{Cause, Finding, Level, note};
 use crate::diagnosis::observe::{Domain, Endpoint, Snapshot};
 use crate::format::{count, rate};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_client::peek::{Peek, SamplePreview};
 use shoal_registry::{ArrayUse, Detail, Kind, Observer};
 use shoal_shm::ring;

@@ -1,7 +1,7 @@
 //! A problem that `doctor`, `why`, `top` or `graph` reports, with its cause and its fix. [`ok`], [`remark`], [`note`]
 //! or [`wrong`] creates it, and builders set its topic, nodes, verdict and so on.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_rmw::tools::QosOverride;
 use std::cmp::Reverse;
 
@@ -136,7 +136,7 @@ impl Finding {
     }
 
     /// Sorts faults before notes, and then by their causes.
-    pub fn rank(&self) -> impl Ord {
+    pub fn rank(&self) -> impl Ord + use<> {
         (self.level, self.cause)
     }
 

@@ -2,7 +2,7 @@
 
 use super::cause::topic::Topic;
 use super::names::is_builtin;
-use super::observe::{Endpoint, Host, CLOCK, TF_TYPE};
+use super::observe::{CLOCK, Endpoint, Host, TF_TYPE};
 use super::timing::Response;
 use shoal_registry::Kind;
 use std::cmp::Reverse;

@@ -1,7 +1,7 @@
 //! Checks the file system that holds the messages: whether it is full, and which nodes fill it.
 
-use crate::diagnosis::finding::{note, ok, wrong, Cause, Finding};
-use crate::diagnosis::observe::{full_name, Domain, Host};
+use crate::diagnosis::finding::{Cause, Finding, note, ok, wrong};
+use crate::diagnosis::observe::{Domain, Host, full_name};
 use crate::format::{bytes, distinct, list};
 use std::path::Path;
 

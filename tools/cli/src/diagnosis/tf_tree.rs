@@ -1,7 +1,7 @@
 //! Builds the tree of coordinate frames from the transforms that were seen on a namespace's `tf` and `tf_static`.
 
 use super::cause::clock::{BadStamp, MAX_CLOCK_OFFSET};
-use super::observe::{is_overdue, Domain, Endpoint, Pose, SimTime, Stamp, Transform};
+use super::observe::{Domain, Endpoint, Pose, SimTime, Stamp, Transform, is_overdue};
 use super::stages::LAG;
 use crate::format::distinct;
 use shoal_registry::Kind;

@@ -2,7 +2,7 @@
 
 use super::file::{Expectations, Limits};
 use super::meter::{Meter, Reading, TopicReading, WINDOW};
-use crate::diagnosis::finding::{wrong, Cause, Finding};
+use crate::diagnosis::finding::{Cause, Finding, wrong};
 use crate::format::{latency, rate};
 use crate::place;
 use crate::problem::Problem;

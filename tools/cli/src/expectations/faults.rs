@@ -2,7 +2,7 @@
 //! and topics which the file lists (the *expected* ones).
 
 use super::check::{Part, Violations};
-use super::file::{transform_name, Expectations, Limits};
+use super::file::{Expectations, Limits, transform_name};
 use super::meter::Reading;
 use crate::diagnosis::cause::survey::topic_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};

@@ -14,8 +14,8 @@
 
 use crate::problem::Problem;
 use crate::seconds::seconds;
-use serde::de::value::StrDeserializer;
 use serde::de::Error as _;
+use serde::de::value::StrDeserializer;
 use serde::{Deserialize, Deserializer};
 use shoal_rmw::tools::{toml_error, toml_name, toml_text};
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,10 +2,10 @@
 //! result of one poll is a [`Reading`], which costs much less than the full measurement that `why` makes.
 
 use super::file::{parse_transform_name, transform_name};
-use super::stream::{Flow, Sender, Stream, MIN_SPAN};
+use super::stream::{Flow, MIN_SPAN, Sender, Stream};
 use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::observe::{
-    full_name, owner, stamp_age, Host, Monitor, SeenTransforms, Snapshot, CLOCK, TF_LISTENER,
+    CLOCK, Host, Monitor, SeenTransforms, Snapshot, TF_LISTENER, full_name, owner, stamp_age,
 };
 use crate::diagnosis::role::Role;
 use crate::place;

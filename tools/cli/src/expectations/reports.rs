@@ -9,10 +9,10 @@ use crate::format::owner_name;
 use crate::place;
 use crate::problem::Problem;
 use shoal_message::msg::parse_definition;
-use shoal_message::{CdrCursor, CdrWriter, Scalar, CDR_LITTLE_ENDIAN};
+use shoal_message::{CDR_LITTLE_ENDIAN, CdrCursor, CdrWriter, Scalar};
 use shoal_rmw::{
-    graph, wait, Client, Context, ContextOptions, Discovery, Encapsulation, Error, Kind, Node, Outgoing, Publisher,
-    Qos, TypeInfo, Waitable,
+    Client, Context, ContextOptions, Discovery, Encapsulation, Error, Kind, Node, Outgoing, Publisher, Qos, TypeInfo,
+    Waitable, graph, wait,
 };
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

@@ -11,11 +11,7 @@ pub(super) fn is_control(c: char) -> bool {
 
 /// The text with U+FFFD in place of each control character.
 pub fn plain(text: &str) -> Cow<'_, str> {
-    if text.contains(is_control) {
-        text.replace(is_control, "\u{fffd}").into()
-    } else {
-        text.into()
-    }
+    if text.contains(is_control) { text.replace(is_control, "\u{fffd}").into() } else { text.into() }
 }
 
 /// Works like [`plain`], but keeps line breaks and tabs.

@@ -2,7 +2,7 @@
 
 use crate::peer::{Peer, Root};
 use serde_json::Value;
-use shoal_test_support::{may, Right};
+use shoal_test_support::{Right, may};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 

@@ -1,11 +1,11 @@
 //! Sets up a directory for domains, starts nodes in other processes, and runs `shoal`.
 
 use crate::plan;
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use shoal_test_fixtures::Bytes;
-use shoal_test_support::{listen, parameter, say, supervised, watchdog, Machine, Process, TempDir};
+use shoal_test_support::{Machine, Process, TempDir, listen, parameter, say, supervised, watchdog};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;

@@ -8,8 +8,8 @@ use shoal_rmw::{
     Client, Context, ContextOptions, Discovery, Durability, History, Node, Publisher, Qos, Reliability, Service,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo,
 };
-use shoal_test_fixtures::clock;
 use shoal_test_fixtures::Bytes;
+use shoal_test_fixtures::clock;
 use std::sync::Arc;
 use std::time::Duration;
 

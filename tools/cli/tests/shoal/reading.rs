@@ -1,7 +1,7 @@
 //! What `shoal` shows of running nodes. It must not change anything.
 
 use crate::peer::{Peer, Root};
-use shoal_test_support::{may, Right};
+use shoal_test_support::{Right, may};
 use std::os::unix::fs::{FileExt, PermissionsExt};
 
 #[test]

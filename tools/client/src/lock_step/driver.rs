@@ -11,13 +11,13 @@ use std::time::{Duration, Instant};
 use shoal_registry::{Capability, PlayerLock};
 use shoal_rmw::Context;
 use shoal_shm::futex::Deadline;
-use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
+use shoal_shm::turn::{CHECK_PERIOD, Turn, TurnEnd};
 
 use super::error::{Result, StepError};
 use super::losses::{Loss, Losses};
 use super::members::Member;
 use super::startup::Startup;
-use super::turn::{run_turn, StepTimer, MAX_GAP};
+use super::turn::{MAX_GAP, StepTimer, run_turn};
 use super::warnings::{Round, Warnings};
 
 /// The mask that wakes all threads of a context.

@@ -12,9 +12,7 @@ pub enum StepError {
     #[error("cannot lock the domain for a lock-step run: {0}")]
     Lock(#[from] std::io::Error),
     /// These nodes were not spinning after this time.
-    #[error(
-        "{0} did not start to spin within {1:?}; check the names with `shoal ls`, or give a longer --step-timeout"
-    )]
+    #[error("{0} did not start to spin within {1:?}; check the names with `shoal ls`, or give a longer --step-timeout")]
     Missing(String, Duration),
     /// This node was not spinning after this time, and has waited for these topics or services instead.
     #[error(

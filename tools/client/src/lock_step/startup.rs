@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use shoal_registry::Registry;
 
 use super::error::StepError;
-use super::members::{has_published, Member, CLOCK};
+use super::members::{CLOCK, Member, has_published};
 
 /// The start-up has stalled if the missing nodes have created no endpoint for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);

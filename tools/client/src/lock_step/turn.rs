@@ -9,7 +9,7 @@ use shoal_registry::Registry;
 use shoal_rmw::tools::SlowWait;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
-use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
+use shoal_shm::turn::{CHECK_PERIOD, Turn, TurnEnd};
 
 use super::error::{Result, StepError};
 use super::members::Member;

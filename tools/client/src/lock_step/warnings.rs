@@ -9,7 +9,7 @@ use std::time::Duration;
 use shoal_registry::{Kind, Registry};
 use shoal_shm::turn::Concern;
 
-use super::members::{has_published, Member, Output, CLOCK};
+use super::members::{CLOCK, Member, Output, has_published};
 
 /// The advice for everything that a middleware cannot control.
 const USE_SIM: &str = "`shoal sim` controls that, and lock-step does not";

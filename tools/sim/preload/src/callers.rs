@@ -6,7 +6,7 @@ use core::arch::asm;
 use core::mem::transmute;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-extern "C" {
+unsafe extern "C" {
     /// The linker puts these at the start of this library, and at the end of its code.
     static __ehdr_start: u8;
     static _etext: u8;
@@ -62,7 +62,7 @@ pub fn location() -> u32 {
 }
 
 /// Aligns the main thread's stack. Otherwise the depth of over-aligned frames would depend on the environment's size.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn __libc_start_main(a: usize, b: usize, c: usize, d: usize, e: usize, f: usize, g: usize) -> usize {
     type Start = unsafe extern "C" fn(usize, usize, usize, usize, usize, usize, usize) -> usize;
     #[repr(align(1024))]

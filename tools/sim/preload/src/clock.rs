@@ -3,7 +3,7 @@
 use crate::idle::sleep_until;
 use crate::operations::report;
 use crate::preemption;
-use crate::protocol::{from_clock, offset_of_clock, request, Operation, Timespec, SECOND, WALL_OFFSET};
+use crate::protocol::{Operation, SECOND, Timespec, WALL_OFFSET, from_clock, offset_of_clock, request};
 use crate::supervisor::{ask, now, page, scheduling_point};
 use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;
@@ -42,7 +42,7 @@ fn read_clock() -> u64 {
     tick()
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn clock_gettime(clock: c_int, result: &mut Timespec) -> c_int {
     const PROCESS_CPU_TIME: c_int = 2;
     const THREAD_CPU_TIME: c_int = 3;
@@ -55,7 +55,7 @@ pub extern "C" fn clock_gettime(clock: c_int, result: &mut Timespec) -> c_int {
     0
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn gettimeofday(result: Option<&mut Timeval>, zone: Option<&mut [c_int; 2]>) -> c_int {
     if let Some(result) = result {
         *result = Timeval::new(read_clock() + WALL_OFFSET);
@@ -66,7 +66,7 @@ extern "C" fn gettimeofday(result: Option<&mut Timeval>, zone: Option<&mut [c_in
     0
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn time(result: Option<&mut i64>) -> i64 {
     let seconds = ((read_clock() + WALL_OFFSET) / SECOND) as i64;
     if let Some(result) = result {
@@ -76,7 +76,7 @@ extern "C" fn time(result: Option<&mut i64>) -> i64 {
 }
 
 /// `sleep`, `usleep` and `nanosleep` of the C library end here, too. `time` and `left` may be the same.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn clock_nanosleep(
     clock: c_int,
     flags: c_int,

@@ -5,11 +5,11 @@
 //! handler installed, and forwards real faults to the program's handler.
 
 use crate::clock::tick;
-use crate::handlers::{SigAction, SigInfo, SA_SIGINFO};
+use crate::handlers::{SA_SIGINFO, SigAction, SigInfo};
 use crate::interpose::{getauxval, next_symbol, redirect, weak_symbol};
 use crate::protocol::request;
 use crate::supervisor::ask;
-use crate::system::{call, input, number, output, to_c, EINVAL, SIGSET_SIZE};
+use crate::system::{EINVAL, SIGSET_SIZE, call, input, number, output, to_c};
 use core::cell::UnsafeCell;
 use core::ffi::c_int;
 use core::mem::transmute;

@@ -1,10 +1,10 @@
 //! Replaces `read`, `write` and their relatives. Each passes its raw system call as the closure `attempt` to a
 //! `Transfer`, which retries it in virtual time instead of sleeping in the kernel.
 
-use crate::kinds::{kind_of, Kind};
-use crate::protocol::{Timespec, SECOND};
+use crate::kinds::{Kind, kind_of};
+use crate::protocol::{SECOND, Timespec};
 use crate::supervisor::{outside, report_io};
-use crate::system::{call, number, output, to_c, PollFd, EAGAIN, POLLOUT};
+use crate::system::{EAGAIN, POLLOUT, PollFd, call, number, output, to_c};
 use crate::transfer::Transfer;
 use crate::{sockets, terminals};
 use core::ffi::{c_int, c_uint};
@@ -38,7 +38,7 @@ fn read_terminal(descriptor: c_int, kind: Kind, length: usize, mut attempt: impl
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn read(descriptor: c_int, buffer: usize, length: usize) -> isize {
     // SAFETY: this is the rest of the caller's buffer.
     let attempt = |done| unsafe { call(number::READ, [descriptor as usize, buffer + done, length - done]) };
@@ -52,14 +52,14 @@ pub unsafe extern "C" fn read(descriptor: c_int, buffer: usize, length: usize) -
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn write(descriptor: c_int, buffer: usize, length: usize) -> isize {
     // SAFETY: this is a part of the caller's buffer.
     let attempt = |done, count| unsafe { call(number::WRITE, [descriptor as usize, buffer + done, count]) };
     to_c(Transfer::output(descriptor).whole(length, attempt))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn readv(descriptor: c_int, parts: usize, count: c_int) -> isize {
     // SAFETY: these are the caller's arguments.
     to_c(
@@ -68,7 +68,7 @@ unsafe extern "C" fn readv(descriptor: c_int, parts: usize, count: c_int) -> isi
     )
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn writev(descriptor: c_int, parts: *const [usize; 2], count: c_int) -> isize {
     // SAFETY: these are the caller's arguments, or a part of one of the buffers.
     to_c(unsafe {
@@ -80,7 +80,7 @@ unsafe extern "C" fn writev(descriptor: c_int, parts: *const [usize; 2], count: 
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sendfile(to: c_int, from: c_int, offset: usize, length: usize) -> isize {
     // The length is often far beyond the end of the file.
     const MAX_LENGTH: usize = 0x7fff_f000;
@@ -89,7 +89,7 @@ unsafe extern "C" fn sendfile(to: c_int, from: c_int, offset: usize, length: usi
     to_c(Transfer::output(to).whole(length.min(MAX_LENGTH), attempt))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sendfile64(to: c_int, from: c_int, offset: usize, length: usize) -> isize {
     // SAFETY: these are the caller's arguments.
     unsafe { sendfile(to, from, offset, length) }
@@ -119,14 +119,14 @@ fn await_room(descriptor: c_int, attempt: impl FnOnce() -> isize) -> isize {
     attempt()
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn splice(from: c_int, at: usize, to: c_int, to_at: usize, length: usize, flags: c_uint) -> isize {
     // SAFETY: these are the caller's arguments.
     let attempt = |flags| unsafe { call(number::SPLICE, [from as usize, at, to as usize, to_at, length, flags]) };
     to_c(through_pipe(from, to, flags, attempt))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn tee(from: c_int, to: c_int, length: usize, flags: c_uint) -> isize {
     // SAFETY: there are no pointers.
     to_c(through_pipe(from, to, flags, |flags| unsafe {
@@ -134,14 +134,14 @@ extern "C" fn tee(from: c_int, to: c_int, length: usize, flags: c_uint) -> isize
     }))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn vmsplice(pipe: c_int, parts: usize, count: usize, flags: c_uint) -> isize {
     // SAFETY: these are the caller's arguments.
     let attempt = |flags| unsafe { call(number::VMSPLICE, [pipe as usize, parts, count, flags]) };
     to_c(through_pipe(-1, pipe, flags, attempt))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn close(descriptor: c_int) -> c_int {
     report_io();
     // SAFETY: there are no pointers.

@@ -4,10 +4,10 @@
 //! were shifted, Python would recompile each module.
 
 use crate::kinds::Statx;
-use crate::protocol::{request, Timespec};
+use crate::protocol::{Timespec, request};
 use crate::supervisor::{ask, page};
 use crate::system::{call, number, to_c};
-use core::ffi::{c_char, c_int, c_uint, CStr};
+use core::ffi::{CStr, c_char, c_int, c_uint};
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The beginning of a `struct stat`.
@@ -50,7 +50,7 @@ pub unsafe extern "C" fn fstatat(folder: c_int, path: *const c_char, file: *mut 
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn statx(folder: c_int, path: *const c_char, flags: c_int, mask: c_uint, file: *mut Statx) -> c_int {
     // SAFETY: these are the caller's arguments. After a success, the kernel has filled in the file.
     unsafe {

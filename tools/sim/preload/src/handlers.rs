@@ -4,8 +4,8 @@
 
 use crate::interpose::next_symbol;
 use crate::protocol::{FAULTS, FORWARDED_SIGNAL};
-use crate::system::{call, input, number, output, SIGSET_SIZE};
-use core::ffi::{c_int, CStr};
+use crate::system::{SIGSET_SIZE, call, input, number, output};
+use core::ffi::{CStr, c_int};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -79,7 +79,7 @@ fn wrap(signal: usize, handler: &mut usize) {
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sigaction(signal: c_int, new: *const SigAction, old: *mut SigAction) -> c_int {
     type Set = unsafe extern "C" fn(c_int, Option<&SigAction>, *mut SigAction) -> c_int;
     let index = signal as usize;
@@ -101,7 +101,7 @@ unsafe extern "C" fn sigaction(signal: c_int, new: *const SigAction, old: *mut S
 }
 
 /// Never returns [`on_signal`], because a program may call the returned handler with only one argument.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn signal(number: c_int, handler: usize) -> usize {
     type Set = unsafe extern "C" fn(c_int, usize) -> usize;
     // SAFETY: the C library has the function, and these are the caller's arguments.

@@ -14,7 +14,7 @@ use crate::interpose::{find_symbol, is_in_libc, is_in_library, next_symbol};
 use crate::supervisor::SALT;
 use crate::system::{call, malloc, number};
 use core::cell::UnsafeCell;
-use core::ffi::{c_int, CStr};
+use core::ffi::{CStr, c_int};
 use core::mem::transmute;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use core::sync::atomic::{AtomicBool, AtomicIsize, AtomicU64, AtomicUsize};
@@ -35,7 +35,7 @@ const BLOCK: usize = 1 << 17;
 /// Marks a deleted object, so that a second `delete` aborts as it does in glibc.
 const DELETED: usize = 0xd1e7_ed0b_1ec7_5e1f;
 
-extern "C" {
+unsafe extern "C" {
     fn abort() -> !;
 }
 
@@ -191,7 +191,7 @@ fn operator(index: usize) -> Option<Operator> {
 /// Defines `mallinfo` hooks that turn the pools off, so that a program that measures glibc's heap finds its objects.
 macro_rules! measurements {
     ($($function:ident, $name:literal, $field:ty;)*) => {$(
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         extern "C" fn $function() -> Measurement<$field> {
             operator(0);
             USES_POOLS.store(false, Relaxed);
@@ -210,15 +210,16 @@ measurements! {
 }
 
 /// `operator new`.
-#[export_name = "_Znwm"]
+#[unsafe(export_name = "_Znwm")]
 unsafe extern "C" fn new(size: usize) -> usize {
     let real = operator(0);
     // An object that contains a pointer has such a size. Most strings do not, and so stay out of the pools.
-    let is_object = size <= MAX_SIZE && size % size_of::<usize>() == 0;
-    if is_object && USES_POOLS.load(Relaxed) {
-        if let Some(address) = allocate(size) {
-            return address;
-        }
+    let is_object = size <= MAX_SIZE && size.is_multiple_of(size_of::<usize>());
+    if is_object
+        && USES_POOLS.load(Relaxed)
+        && let Some(address) = allocate(size)
+    {
+        return address;
     }
     // SAFETY: this is the caller's argument.
     unsafe { real.map_or_else(|| malloc_or_throw(size), |real| real(size, 0)) }
@@ -237,7 +238,7 @@ unsafe fn malloc_or_throw(size: usize) -> usize {
 /// The other forms of `new` go to the C++ library, or else to a function with one argument.
 macro_rules! other_new_operators {
     ($($function:ident, $index:literal, $fallback:ident;)*) => {$(
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         unsafe extern "C" fn $function(size: usize, tag: usize) -> usize {
             // SAFETY: these are the caller's arguments.
             unsafe { operator($index).map_or_else(|| $fallback(size), |real| real(size, tag)) }
@@ -253,7 +254,7 @@ other_new_operators! {
 
 macro_rules! deletes {
     ($($function:ident, $index:literal;)*) => {$(
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         unsafe extern "C" fn $function(address: usize, size: usize) {
             // SAFETY: these are the caller's arguments.
             unsafe {
@@ -274,7 +275,7 @@ deletes! {
 }
 
 /// A library with its own copy of the C++ library deletes the objects of other libraries through this.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn free(address: usize) {
     // SAFETY: the caller gives the allocation up. Before `prepare`, the few bytes that the loader frees leak.
     unsafe {
@@ -287,7 +288,7 @@ pub unsafe extern "C" fn free(address: usize) {
 }
 
 /// C++ does not allow this for memory from `new`, but with glibc it works.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn realloc(address: usize, size: usize) -> usize {
     // SAFETY: these are the caller's arguments, and both allocations have the bytes that are copied.
     unsafe {

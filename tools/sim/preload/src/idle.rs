@@ -2,7 +2,7 @@
 //! thread is idle, and try again. Like the real sleep, it is a cancellation point for `pthread_cancel`.
 
 use crate::interpose::next_symbol;
-use crate::protocol::{event, request, Timespec, NEVER, RESTARTED};
+use crate::protocol::{NEVER, RESTARTED, Timespec, event, request};
 use crate::supervisor::{ask_once, now, page, scheduling_point};
 use crate::system::EINTR;
 use crate::{handlers, preemption};
@@ -64,12 +64,12 @@ pub fn sleep_until(until: u64) -> bool {
 }
 
 #[link(name = "pthread")]
-extern "C" {
+unsafe extern "C" {
     fn pthread_setcanceltype(kind: c_int, old: &mut c_int) -> c_int;
     fn pthread_testcancel();
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_cancel(thread: usize) -> c_int {
     // SAFETY: the C library has this function, and this is the caller's argument.
     let result =

@@ -4,7 +4,7 @@
 //! `system` and the `execve` of `posix_spawn`.
 
 use crate::system::{call, number};
-use core::ffi::{c_char, c_int, c_ulong, c_void, CStr};
+use core::ffi::{CStr, c_char, c_int, c_ulong, c_void};
 
 /// A `Dl_info`.
 #[repr(C)]
@@ -15,7 +15,7 @@ pub struct DlInfo {
 }
 
 #[link(name = "dl")]
-extern "C" {
+unsafe extern "C" {
     fn dladdr(address: usize, origin: *mut DlInfo) -> c_int;
     fn dlopen(path: *const c_char, flags: c_int) -> *mut c_void;
     fn dlsym(library: *mut c_void, name: *const c_char) -> usize;

@@ -3,19 +3,19 @@
 
 use crate::interpose::next_symbol;
 use crate::preemption;
-use crate::protocol::{request, CPUS};
+use crate::protocol::{CPUS, request};
 use crate::supervisor::ask;
 use crate::system::{call, number, output, to_c};
-use core::ffi::{c_char, c_int, c_uint, CStr};
+use core::ffi::{CStr, c_char, c_int, c_uint};
 use core::mem::transmute;
 
-extern "C" {
+unsafe extern "C" {
     fn fdopendir(descriptor: c_int) -> usize;
 }
 
 /// A listing of `/proc` has only the processes of the run. The plugin reads that listing when it creates a domain, and
 /// the number of other processes would change what it allocates.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn opendir(path: *const c_char) -> usize {
     type Open = unsafe extern "C" fn(*const c_char) -> usize;
     // SAFETY: the path is a C string, and the C library has this function.
@@ -42,7 +42,7 @@ const CPU_LIST: &[u8] = &[b'0', b'-', b'0' + CPUS as u8 - 1, b'\n'];
 /// Hides the machine's CPUs, and the states of the process's own threads. After a shutdown, the plugin waits while one
 /// of its threads is runnable. In a run, that state only shows how soon the kernel has put a parked thread to sleep,
 /// which is not repeatable.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
     const AT_FDCWD: isize = -100;
     const ENOENT: isize = -2;
@@ -80,7 +80,7 @@ fn file_in_memory(name: &CStr) -> isize {
 
 /// LTTng, which ROS 2 loads, forks if its file in `/dev/shm` is missing. So the first run on a machine would differ
 /// from the later ones. Each process gets a private file instead.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn shm_open(name: *const c_char, flags: c_int, mode: u32) -> c_int {
     type Open = unsafe extern "C" fn(*const c_char, c_int, u32) -> c_int;
     const LARGEST_PAGE: usize = 65536;
@@ -96,14 +96,14 @@ unsafe extern "C" fn shm_open(name: *const c_char, flags: c_int, mode: u32) -> c
 }
 
 /// From version 2.41 on, glibc would generate the bytes in the vDSO.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn getrandom(buffer: usize, length: usize, flags: c_uint) -> isize {
     // SAFETY: the caller passes a buffer of this length.
     to_c(unsafe { call(number::GETRANDOM, [buffer, length, flags as usize]) })
 }
 
 /// `std::random_device` of libstdc++ would use an instruction of the CPU.
-#[export_name = "_ZNSt13random_device9_M_getvalEv"]
+#[unsafe(export_name = "_ZNSt13random_device9_M_getvalEv")]
 extern "C" fn random_device(_device: usize) -> c_uint {
     let mut value: c_uint = 0;
     // SAFETY: the buffer is `value`.
@@ -112,7 +112,7 @@ extern "C" fn random_device(_device: usize) -> c_uint {
 }
 
 /// libuuid would mix the PID into the UUID, and seed `rand` with the PID. Each node of Nav2 calls it for its bond.
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn uuid_generate_random(uuid: &mut [u8; 16]) {
     const VERSION_4: u8 = 0x40;
     const VARIANT_1: u8 = 0x80;
@@ -122,7 +122,7 @@ extern "C" fn uuid_generate_random(uuid: &mut [u8; 16]) {
     uuid[8] = VARIANT_1 | (uuid[8] & 0x3f);
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn uuid_generate(uuid: &mut [u8; 16]) {
     uuid_generate_random(uuid);
 }

@@ -1,7 +1,7 @@
 //! Classifies a file descriptor by what it leads to, which decides how a call on it waits.
 
 use crate::peers;
-use crate::protocol::{request, FileId, Timespec};
+use crate::protocol::{FileId, Timespec, request};
 use crate::supervisor::{ask, page};
 use crate::system::{call, number, output};
 use core::ffi::c_int;

@@ -11,6 +11,7 @@
 //! The exported functions replace those of other libraries, and have the same contracts. Those that may run in signal
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.
 #![no_std]
+#![allow(suspicious_runtime_symbol_definitions, reason = "addresses are `usize`, which is passed like a pointer")]
 
 mod callers;
 mod clock;

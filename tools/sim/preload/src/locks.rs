@@ -5,7 +5,7 @@ use crate::interpose::{is_same_library, next_symbol, next_symbol_version, weak_s
 use crate::preemption::{self, Directive, WEIGHT_AFTER_CHECK};
 use crate::python;
 use crate::supervisor::page;
-use core::ffi::{c_int, CStr};
+use core::ffi::{CStr, c_int};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
@@ -127,7 +127,7 @@ macro_rules! hooks {
         }
 
         $(
-            #[no_mangle]
+            #[unsafe(no_mangle)]
             unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize) -> c_int {
                 // ThreadSanitizer's suppressions match the caller, so use `before`, whose tail call keeps that caller.
                 if weak_symbol!("__tsan_init") != 0 {

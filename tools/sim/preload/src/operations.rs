@@ -5,11 +5,11 @@
 use crate::idle::sleep_until;
 use crate::interpose::find_symbol;
 use crate::preemption::Directive;
-use crate::protocol::{request, Operation};
+use crate::protocol::{Operation, request};
 use crate::python;
 use crate::supervisor::{ask, now, page, scheduling_point};
 use crate::system::output;
-use core::ffi::{c_int, CStr};
+use core::ffi::{CStr, c_int};
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 /// All arguments of these functions are pointers, and none has more than seven.
@@ -173,7 +173,7 @@ unsafe fn call_timer_without_info(real: &Real, arguments: Arguments) -> usize {
 
 macro_rules! hooks {
     ($($function:ident: $hook:ident($($more:expr),*);)*) => {$(
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize, f: usize, g: usize) -> usize {
             static REAL: Real = match CStr::from_bytes_with_nul(concat!(stringify!($function), "\0").as_bytes()) {
                 Ok(name) => Real::new(name),

@@ -2,9 +2,9 @@
 //! peer belongs to the run.
 
 use crate::descriptor_set::DescriptorSet;
-use crate::protocol::{request, Address};
+use crate::protocol::{Address, request};
 use crate::supervisor::ask;
-use crate::system::{call, input, number, output, EINPROGRESS};
+use crate::system::{EINPROGRESS, call, input, number, output};
 use core::ffi::c_int;
 
 pub const SOL_SOCKET: usize = 1;

@@ -2,11 +2,11 @@
 
 use crate::interpose::{is_in_library, next_symbol, origin};
 use crate::operations::report;
-use crate::protocol::{request, Operation};
+use crate::protocol::{Operation, request};
 use crate::supervisor::ask;
-use crate::system::{call, malloc, number, to_c, EAGAIN};
+use crate::system::{EAGAIN, call, malloc, number, to_c};
 use crate::{cycles, handlers, heap, locks, preemption};
-use core::ffi::{c_char, c_int, CStr};
+use core::ffi::{CStr, c_char, c_int};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
@@ -55,7 +55,7 @@ unsafe extern "C" fn run_thread(thread: usize) -> usize {
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: ThreadMain, argument: usize) -> c_int {
     type Create = unsafe extern "C" fn(usize, usize, ThreadMain, usize) -> c_int;
     // SAFETY: the C library has this function, these are the caller's arguments, and the allocation has room.
@@ -79,7 +79,7 @@ unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: Thre
 }
 
 /// Forks instead, because the parent of a real `vfork` would sleep in the kernel.
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn vfork() -> c_int {
     // SAFETY: `prepare` has found one of two functions with this signature.
     unsafe { transmute::<usize, extern "C" fn() -> c_int>(FORK.load(Relaxed))() }
@@ -127,7 +127,7 @@ impl Environment {
 }
 
 /// Keeps this library in the next program, also if a script sets `LD_PRELOAD` or clears the environment.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn execveat(
     folder: c_int,
     path: usize,
@@ -146,21 +146,21 @@ unsafe extern "C" fn execveat(
     to_c(error) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn execve(path: usize, arguments: usize, environment: *const *const c_char) -> c_int {
     const AT_FDCWD: c_int = -100;
     // SAFETY: these are the caller's arguments.
     unsafe { execveat(AT_FDCWD, path, arguments, environment, 0) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn fexecve(file: c_int, arguments: usize, environment: *const *const c_char) -> c_int {
     const AT_EMPTY_PATH: c_int = 0x1000;
     // SAFETY: these are the caller's arguments.
     unsafe { execveat(file, c"".as_ptr() as usize, arguments, environment, AT_EMPTY_PATH) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn syscall(which: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
     // SAFETY: these are the caller's arguments.
     unsafe {

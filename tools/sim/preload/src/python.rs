@@ -3,7 +3,7 @@
 
 use crate::interpose::{is_same_library, weak_symbol};
 use crate::protocol::preemption;
-use core::ffi::{c_char, c_int, CStr};
+use core::ffi::{CStr, c_char, c_int};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 

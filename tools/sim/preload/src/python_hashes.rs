@@ -12,11 +12,11 @@ use crate::protocol::preemption::{hash_of, mix};
 use crate::supervisor::SALT;
 use crate::system::kill_self;
 use core::cell::UnsafeCell;
-use core::ffi::{c_char, c_int, c_ulong, CStr};
+use core::ffi::{CStr, c_char, c_int, c_ulong};
 use core::mem::transmute;
 use core::sync::atomic::Ordering::Relaxed;
 
-extern "C" {
+unsafe extern "C" {
     fn calloc(count: usize, size: usize) -> *mut Entry;
 }
 
@@ -149,10 +149,11 @@ pub fn prepare() {
     let known = [weak_symbol!("_Py_HashPointer"), weak_symbol!("PyObject_GenericHash")];
     let base = weak_symbol!("PyBaseObject_Type") as *mut Type;
     // SAFETY: this is a `PyTypeObject`, and Python has not started yet.
-    if let Some(class) = unsafe { base.as_mut() } {
-        if class.hash != 0 && known.contains(&class.hash) {
-            class.hash = hash as *const () as usize;
-        }
+    if let Some(class) = unsafe { base.as_mut() }
+        && class.hash != 0
+        && known.contains(&class.hash)
+    {
+        class.hash = hash as *const () as usize;
     }
 }
 

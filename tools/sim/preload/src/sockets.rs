@@ -5,8 +5,8 @@
 //! `report` and `report_named` pass the peer after the call; their flag is true for outgoing traffic. `report_io` makes
 //! the threads that wait for descriptors try again. At a `preemption::point`, the supervisor may hold the thread back.
 
-use crate::peers::{address_of, announce, option, report, report_named, NO_ADDRESS, SOL_SOCKET, UNUSED};
-use crate::protocol::{Timespec, NEVER};
+use crate::peers::{NO_ADDRESS, SOL_SOCKET, UNUSED, address_of, announce, option, report, report_named};
+use crate::protocol::{NEVER, Timespec};
 use crate::supervisor::{now, report_io};
 use crate::system::{call, input, number, output, to_c};
 use crate::transfer::Transfer;
@@ -39,7 +39,7 @@ fn with_flags(transfer: Transfer, flags: c_int) -> Transfer {
     Transfer { may_wait: flags & MSG_DONTWAIT == 0, ..transfer }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn bind(socket: c_int, address: *const u8, size: u32) -> c_int {
     preemption::point();
     announce(address, size, true);
@@ -49,7 +49,7 @@ unsafe extern "C" fn bind(socket: c_int, address: *const u8, size: u32) -> c_int
     to_c(result) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
     preemption::point_before_change();
     tcp::enlarge_buffer(socket);
@@ -59,7 +59,7 @@ extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
     to_c(result) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn connect(socket: c_int, address: *const u8, size: u32) -> c_int {
     const SO_TYPE: usize = 3;
     const SOCK_DGRAM: c_int = 2;
@@ -78,7 +78,7 @@ pub unsafe extern "C" fn connect(socket: c_int, address: *const u8, size: u32) -
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn accept4(socket: c_int, address: usize, size: usize, flags: c_int) -> c_int {
     // SAFETY: these are the caller's arguments.
     let attempt = || unsafe { call(number::ACCEPT4, [socket as usize, address, size, flags as usize]) };
@@ -89,20 +89,20 @@ unsafe extern "C" fn accept4(socket: c_int, address: usize, size: usize, flags: 
     to_c(result) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn accept(socket: c_int, address: usize, size: usize) -> c_int {
     // SAFETY: these are the caller's arguments.
     unsafe { accept4(socket, address, size, 0) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn shutdown(socket: c_int, how: c_int) -> c_int {
     report_io();
     // SAFETY: there are no pointers.
     to_c(unsafe { call(number::SHUTDOWN, [socket as usize, how as usize]) }) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sendto(
     socket: c_int,
     buffer: usize,
@@ -123,13 +123,13 @@ unsafe extern "C" fn sendto(
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn send(socket: c_int, buffer: usize, length: usize, flags: c_int) -> isize {
     // SAFETY: these are the caller's arguments.
     unsafe { sendto(socket, buffer, length, flags, core::ptr::null(), 0) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn recvfrom(
     socket: c_int,
     buffer: usize,
@@ -156,13 +156,13 @@ pub unsafe extern "C" fn recvfrom(
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn recv(socket: c_int, buffer: usize, length: usize, flags: c_int) -> isize {
     // SAFETY: these are the caller's arguments.
     unsafe { recvfrom(socket, buffer, length, flags, core::ptr::null_mut(), None) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sendmsg(socket: c_int, header: &MsgHdr, flags: c_int) -> isize {
     announce(header.address, header.size, false);
     // SAFETY: these are the caller's arguments, or a part of one of the buffers.
@@ -178,7 +178,7 @@ unsafe extern "C" fn sendmsg(socket: c_int, header: &MsgHdr, flags: c_int) -> is
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn recvmsg(socket: c_int, header: *mut MsgHdr, flags: c_int) -> isize {
     // SAFETY: these are the caller's arguments. The kernel may set a larger size than the address has room for.
     unsafe {
@@ -212,14 +212,14 @@ unsafe fn each_message(
     count as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sendmmsg(socket: c_int, entries: *mut MmsgHdr, count: c_uint, flags: c_int) -> c_int {
     // SAFETY: these are the caller's arguments.
     unsafe { each_message(entries, count, NEVER, |header, _| sendmsg(socket, &*header, flags)) }
 }
 
 /// As in the kernel, the timeout is checked only after each message.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn recvmmsg(
     socket: c_int,
     entries: *mut MmsgHdr,

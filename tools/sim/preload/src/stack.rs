@@ -1,7 +1,7 @@
 //! Sends a thread's stack to the supervisor. Only the last run of `--shrink` requests that.
 
 use crate::handlers;
-use crate::protocol::{request, STACK_SIGNAL};
+use crate::protocol::{STACK_SIGNAL, request};
 use crate::python::{self, Frame};
 use crate::supervisor::{ask, page};
 use core::ffi::c_int;
@@ -14,7 +14,7 @@ const MAX_FRAMES: usize = 32;
 /// process that dies meanwhile does not turn them off for the others.
 pub static IS_SHOWING: AtomicBool = AtomicBool::new(false);
 
-extern "C" {
+unsafe extern "C" {
     fn backtrace(addresses: *mut usize, count: c_int) -> c_int;
 }
 

@@ -3,7 +3,7 @@
 
 use crate::interpose::redirect;
 use crate::operations::report;
-use crate::protocol::{Operation, CPUS};
+use crate::protocol::{CPUS, Operation};
 use crate::supervisor::page;
 use crate::system::{call, number};
 use crate::{
@@ -15,7 +15,7 @@ use core::sync::atomic::Ordering::Relaxed;
 
 /// The library is linked with `-z initfirst`, so this runs before the constructors of all other libraries.
 #[used]
-#[link_section = ".init_array"]
+#[unsafe(link_section = ".init_array")]
 static CONSTRUCTOR: extern "C" fn() = start;
 
 extern "C" fn count_cpus() -> c_int {
@@ -63,7 +63,7 @@ extern "C" fn start() {
 }
 
 /// AddressSanitizer would refuse to start because this library comes before it.
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn __asan_default_options() -> *const c_char {
     c"verify_asan_link_order=0".as_ptr()
 }

@@ -3,8 +3,8 @@
 //! A request is a call of `sched_getparam` with the negative number of the request as its PID. The seccomp filter
 //! hands that call to the supervisor. A serial number lets the supervisor recognize a restarted call.
 
-use crate::protocol::{request, Page, Timespec};
-use crate::system::{self, call, number, output, EINTR, ENOSYS};
+use crate::protocol::{Page, Timespec, request};
+use crate::system::{self, EINTR, ENOSYS, call, number, output};
 use core::sync::atomic::{AtomicPtr, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 /// A number from the supervisor that varies the addresses and hashes of objects. See [`request::HELLO`].

@@ -80,7 +80,7 @@ pub fn output<T>(value: &mut T) -> usize {
 }
 
 #[link(name = "c")]
-extern "C" {
+unsafe extern "C" {
     fn __errno_location() -> *mut c_int;
     pub fn malloc(size: usize) -> usize;
 }

@@ -5,10 +5,10 @@
 //! amount in each run. To avoid that, receive buffers are enlarged, and senders yield regularly.
 
 use crate::idle::sleep_until;
-use crate::peers::{option, set_option, SOL_SOCKET};
+use crate::peers::{SOL_SOCKET, option, set_option};
 use crate::protocol::request;
 use crate::supervisor::{ask, await_kernel, now, page};
-use crate::system::{call, number, output, EAGAIN};
+use crate::system::{EAGAIN, call, number, output};
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 

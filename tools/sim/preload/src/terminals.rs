@@ -6,10 +6,10 @@
 //! `FIONREAD`. Where that is not enough, `await_kernel` sleeps for some real time.
 
 use crate::descriptor_set::DescriptorSet;
-use crate::kinds::{kind_of, Kind};
+use crate::kinds::{Kind, kind_of};
 use crate::protocol::Timespec;
 use crate::supervisor::{await_kernel, page};
-use crate::system::{call, number, output, to_c, PollFd, POLLIN};
+use crate::system::{POLLIN, PollFd, call, number, output, to_c};
 use core::ffi::{c_int, c_ulong};
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -82,7 +82,7 @@ pub fn before_epoll() {
 
 /// Replaces the C library's `ioctl`, so that `FIONREAD` on a terminal counts all written bytes. If some are readable
 /// already, `poll` does not wait for the rest, so the first such call after a write sleeps.
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn ioctl(descriptor: c_int, command: c_ulong, argument: usize) -> c_int {
     // SAFETY: these are the caller's arguments.
     let attempt = || unsafe { call(number::IOCTL, [descriptor as usize, command as usize, argument]) };

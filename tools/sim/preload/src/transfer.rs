@@ -3,11 +3,11 @@
 
 use crate::clock::Timeval;
 use crate::idle::Wait;
-use crate::kinds::{kind_of, Kind};
-use crate::peers::{option, SOL_SOCKET};
-use crate::protocol::{event, Timespec};
+use crate::kinds::{Kind, kind_of};
+use crate::peers::{SOL_SOCKET, option};
+use crate::protocol::{Timespec, event};
 use crate::supervisor::{outside, page, report_io};
-use crate::system::{call, number, output, PollFd, EAGAIN};
+use crate::system::{EAGAIN, PollFd, call, number, output};
 use crate::{preemption, tcp, terminals};
 use core::ffi::{c_int, c_short};
 use core::sync::atomic::Ordering::Relaxed;
@@ -138,11 +138,7 @@ impl Transfer {
             let result = attempt();
             control(self.descriptor, F_SETFL, flags);
             let is_at_end = result == EAGAIN && kind == Kind::Socket && !self.is_output && self.is_shut_down();
-            if is_at_end {
-                0
-            } else {
-                result
-            }
+            if is_at_end { 0 } else { result }
         });
         // The call may have made another descriptor ready, so let the threads that wait for I/O try again.
         if result >= 0 {

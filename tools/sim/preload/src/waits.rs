@@ -5,9 +5,9 @@ use crate::clock::Timeval;
 use crate::handlers::SigInfo;
 use crate::idle::Wait;
 use crate::kinds::kind_of;
-use crate::protocol::{event, request, Timespec, FAULTS};
+use crate::protocol::{FAULTS, Timespec, event, request};
 use crate::supervisor::{ask, now, report_io};
-use crate::system::{call, input, number, output, to_c, PollFd, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
+use crate::system::{EAGAIN, EINVAL, POLLIN, PollFd, SIGSET_SIZE, call, input, number, output, to_c};
 use crate::{preemption, terminals};
 use core::ffi::{c_int, c_uint};
 
@@ -32,7 +32,7 @@ fn report_awaited(descriptors: impl Iterator<Item = c_int>) {
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn ppoll(descriptors: usize, count: usize, timeout: Option<&Timespec>, mask: usize) -> c_int {
     let mut is_reported = false;
     // SAFETY: these are the caller's arguments, with another timeout. After a success, the descriptors are valid.
@@ -47,25 +47,25 @@ pub unsafe extern "C" fn ppoll(descriptors: usize, count: usize, timeout: Option
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn poll(descriptors: usize, count: usize, timeout: c_int) -> c_int {
     // SAFETY: these are the caller's arguments.
     unsafe { ppoll(descriptors, count, from_milliseconds(timeout).as_ref(), 0) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn sigsuspend(mask: usize) -> c_int {
     // SAFETY: this is the caller's mask.
     unsafe { ppoll(0, 0, None, mask) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn pause() -> c_int {
     // SAFETY: there are no pointers.
     unsafe { ppoll(0, 0, None, 0) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn epoll_ctl(epoll: c_int, operation: c_int, descriptor: c_int, event: *const u32) -> c_int {
     const EPOLL_CTL_DEL: c_int = 2;
     // SAFETY: these are the caller's arguments. An event begins with its bits.
@@ -86,7 +86,7 @@ unsafe extern "C" fn epoll_ctl(epoll: c_int, operation: c_int, descriptor: c_int
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn epoll_pwait2(
     epoll: c_int,
     events: usize,
@@ -105,19 +105,19 @@ unsafe extern "C" fn epoll_pwait2(
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn epoll_pwait(epoll: c_int, events: usize, count: c_int, timeout: c_int, mask: usize) -> c_int {
     // SAFETY: these are the caller's arguments.
     unsafe { epoll_pwait2(epoll, events, count, from_milliseconds(timeout).as_ref(), mask) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn epoll_wait(epoll: c_int, events: usize, count: c_int, timeout: c_int) -> c_int {
     // SAFETY: these are the caller's arguments.
     unsafe { epoll_pwait(epoll, events, count, timeout, 0) }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn pselect(
     count: c_int,
     read: *mut u64,
@@ -156,7 +156,7 @@ unsafe extern "C" fn pselect(
     result
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 unsafe extern "C" fn select(
     count: c_int,
     read: *mut u64,
@@ -174,7 +174,7 @@ unsafe extern "C" fn select(
     result
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn sigtimedwait(set: usize, info: *mut SigInfo, timeout: Option<&Timespec>) -> c_int {
     // SAFETY: these are the caller's arguments, with another timeout.
     with_timeout(timeout, EAGAIN, |zero| unsafe {
@@ -193,7 +193,7 @@ fn report_crash(child: isize, signal: c_int) {
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn wait4(pid: c_int, status: Option<&mut c_int>, options: c_int, usage: usize) -> c_int {
     const SIGNAL_BITS: c_int = 0x7f;
     let mut own_status = 0;
@@ -209,7 +209,7 @@ pub unsafe extern "C" fn wait4(pid: c_int, status: Option<&mut c_int>, options: 
 /// A `siginfo_t`.
 type SignalInfo = [c_int; 32];
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn waitid(kind: c_uint, id: c_uint, info: Option<&mut SignalInfo>, options: c_int) -> c_int {
     const CODE_FIELD: usize = 2;
     const PID_FIELD: usize = 4;
@@ -232,7 +232,7 @@ extern "C" fn waitid(kind: c_uint, id: c_uint, info: Option<&mut SignalInfo>, op
     to_c(child.min(0)) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn flock(descriptor: c_int, operation: c_int) -> c_int {
     const LOCK_NB: c_int = 4;
     // SAFETY: there are no pointers.

@@ -3,10 +3,10 @@
 use super::procfs::{self, Status};
 use crate::protocol::FORWARDED_SIGNAL;
 use nix::errno::Errno;
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
-use nix::unistd::{getuid, ForkResult, Pid};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use nix::unistd::{ForkResult, Pid, getuid};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Runs `body` in a new process, which exits with the result. The calling process must have a single thread.
 pub fn fork(body: impl FnOnce() -> i32) -> nix::Result<Pid> {

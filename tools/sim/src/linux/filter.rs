@@ -1,6 +1,6 @@
 //! The seccomp filter, which hands some system calls to the supervisor. All others go to the kernel.
 
-use libc::{c_long, sock_filter, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W};
+use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W, c_long, sock_filter};
 use nix::errno::Errno;
 use std::os::fd::{FromRawFd, OwnedFd};
 

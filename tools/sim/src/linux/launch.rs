@@ -4,14 +4,14 @@
 use super::listener::Listener;
 use super::{children, filter, interrupts};
 use crate::error::{Context, Error};
-use crate::protocol::{request, Page};
+use crate::protocol::{Page, request};
 use crate::terminal;
 use nix::errno::Errno;
-use nix::sched::{sched_getcpu, sched_setaffinity, CpuSet};
-use nix::sys::memfd::{memfd_create, MFdFlags};
-use nix::sys::mman::{mmap, MapFlags, ProtFlags};
-use nix::sys::socket::{recvmsg, sendmsg, ControlMessage, ControlMessageOwned, MsgFlags};
-use nix::unistd::{setpgid, Pid};
+use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::mman::{MapFlags, ProtFlags, mmap};
+use nix::sys::socket::{ControlMessage, ControlMessageOwned, MsgFlags, recvmsg, sendmsg};
+use nix::unistd::{Pid, setpgid};
 use std::fs::File;
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Write};
 use std::num::NonZeroUsize;
@@ -112,9 +112,5 @@ fn exec_command(command: &mut Command, supervisor: &UnixStream) -> i32 {
     terminal::print(format_args!("cannot run {}: {error}", command.get_program().to_string_lossy()));
     // SAFETY: this request takes no pointers.
     unsafe { libc::syscall(libc::SYS_sched_getparam, request::EXEC_FAILED) };
-    if error.kind() == ErrorKind::NotFound {
-        127
-    } else {
-        126
-    }
+    if error.kind() == ErrorKind::NotFound { 127 } else { 126 }
 }

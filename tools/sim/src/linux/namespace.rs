@@ -2,8 +2,8 @@
 
 use super::children;
 use nix::errno::Errno;
-use nix::sched::{unshare, CloneFlags};
-use nix::sys::wait::{waitpid, WaitStatus};
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{getegid, geteuid};
 use std::io;
 use std::net::UdpSocket;

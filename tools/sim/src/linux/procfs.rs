@@ -2,8 +2,8 @@
 
 use crate::protocol::Timespec;
 use nix::unistd::Pid;
-use shoal_shm::procfs::{mask_has_signal, Stat};
-use std::fs::{read, read_to_string, File};
+use shoal_shm::procfs::{Stat, mask_has_signal};
+use std::fs::{File, read, read_to_string};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;

@@ -4,7 +4,7 @@ use super::run_log::RunLog;
 use super::stacks::Stacks;
 use super::timeline::Timeline;
 use crate::error::{Context, Error};
-use crate::folders::{Folders, LogFile, EVENTS_FILE, OPERATIONS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
+use crate::folders::{EVENTS_FILE, Folders, LogFile, OPERATIONS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
 use crate::network::Network;
 use crate::options::{Host, Options};
 use crate::plan::{Plan, Purpose};

@@ -15,7 +15,7 @@ use super::waits::{has_worker, is_blocked, is_fully_blocked, is_quiescent, joine
 use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
-use crate::protocol::{Operation, NEVER, SECOND};
+use crate::protocol::{NEVER, Operation, SECOND};
 use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -99,10 +99,11 @@ impl Deadlocks {
                     point: event.point,
                     time: event.time,
                 };
-                if call.callback.is_some() && call.had_server {
-                    if let Some(client) = members.process_of(id).info.endpoints.get_mut(&endpoint) {
-                        client.call.get_or_insert_with(|| call.clone());
-                    }
+                if call.callback.is_some()
+                    && call.had_server
+                    && let Some(client) = members.process_of(id).info.endpoints.get_mut(&endpoint)
+                {
+                    client.call.get_or_insert_with(|| call.clone());
                 }
                 members.thread(id).activity.call = Some(call);
             }

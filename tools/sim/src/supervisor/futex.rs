@@ -3,10 +3,10 @@
 //! its next turn, unless a futex wakes it.
 
 use super::members::FutexWait;
-use super::world::{value, Served, Step, World};
+use super::world::{Served, Step, World, value};
 use crate::linux::listener::Answer;
-use crate::protocol::{from_clock, NEVER};
-use crate::scheduler::{Awaited, FutexKey, ThreadId, Wake, HORIZON};
+use crate::protocol::{NEVER, from_clock};
+use crate::scheduler::{Awaited, FutexKey, HORIZON, ThreadId, Wake};
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
 use nix::errno::Errno;
 use nix::unistd::Pid;

@@ -10,7 +10,7 @@ use crate::options::{Delay, Options};
 use crate::plan::{Plan, Purpose};
 use crate::point::{Event, Hold, Point};
 use crate::protocol::preemption::{self, EVERY_HIT};
-use crate::protocol::{directive, Operation};
+use crate::protocol::{Operation, directive};
 use crate::scheduler::{Candidates, ThreadId};
 use crate::strategy::{Limits, Strategy};
 use std::collections::{BTreeSet, HashMap};

@@ -8,7 +8,7 @@
 use super::members::{Control, ThreadState};
 use super::nodes::ProcessInfo;
 use super::quiescence::{self, Restarts};
-use super::world::{NewChild, Served, Step, World, PROCEED};
+use super::world::{NewChild, PROCEED, Served, Step, World};
 use super::{futex, signals};
 use crate::error::Error;
 use crate::linux::launch::Library;

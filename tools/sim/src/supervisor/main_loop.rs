@@ -77,11 +77,11 @@ impl MainLoop<'_> {
     /// Fires the timers, and checks whether the run has to end. Returns false if all processes have to be killed.
     fn handle_due_events(&mut self) -> bool {
         // A run that records stacks ends at a hang, because recording runs the threads outside of the schedule.
-        if self.hangs() {
-            if let Some(stacks) = &mut self.server.operations.stacks {
-                stacks.record_hang(&self.world);
-                return false;
-            }
+        if self.hangs()
+            && let Some(stacks) = &mut self.server.operations.stacks
+        {
+            stacks.record_hang(&self.world);
+            return false;
         }
         self.server.timers.fire(&self.world, &mut self.server.signals);
         // The time for which threads were delayed on purpose. It extends the watchdog's limit, but not `--timeout`.

@@ -6,7 +6,7 @@ use super::deadlocks::Deadlocks;
 use super::holds::{self, Holds};
 use super::nodes::{self, Endpoint, Pending};
 use super::stacks::Stacks;
-use super::world::{value, Served, World};
+use super::world::{Served, World, value};
 use crate::error::Error;
 use crate::options::Target;
 use crate::point::{Event, Point};

@@ -5,12 +5,12 @@
 
 use super::futex;
 use super::quiescence::{self, Restarts};
-use super::world::{value, Served, World, PROCEED};
+use super::world::{PROCEED, Served, World, value};
 use crate::linux::children;
 use crate::linux::procfs::{self, Activity, Status};
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
-use nix::unistd::{getpgid, Pid};
+use nix::unistd::{Pid, getpgid};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
 

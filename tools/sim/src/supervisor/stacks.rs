@@ -10,7 +10,7 @@ use crate::linux::children;
 use crate::linux::listener::{Answer, Notification};
 use crate::linux::procfs::{self, ProcessMemory};
 use crate::point::Event;
-use crate::protocol::{directive, request, STACK_SIGNAL};
+use crate::protocol::{STACK_SIGNAL, directive, request};
 use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};

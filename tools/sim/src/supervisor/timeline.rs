@@ -9,7 +9,7 @@ use crate::folders::LogFile;
 use crate::point::{Event, Point};
 use crate::protocol::{Operation, START};
 use crate::scheduler::ThreadId;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 /// A message that is taken after this many later ones gets no arrow.

@@ -1,10 +1,10 @@
 //! The timers of the kernel, on the virtual clock: `alarm`, `setitimer`, `timer_create` and `timerfd_create`.
 
 use super::signals::{Signal, Signals};
-use super::world::{value, Served, World, PROCEED};
+use super::world::{PROCEED, Served, World, value};
 use crate::linux::listener::Call;
 use crate::linux::procfs::ProcessMemory;
-use crate::protocol::{from_clock, Timespec, NEVER, SECOND};
+use crate::protocol::{NEVER, SECOND, Timespec, from_clock};
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
@@ -228,6 +228,6 @@ fn take_count(pipe: &File) -> u64 {
 }
 
 fn has_no_reader(pipe: &File) -> bool {
-    use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
+    use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
     poll(&mut [PollFd::new(pipe.as_fd(), PollFlags::empty())], PollTimeout::ZERO) == Ok(1)
 }

@@ -10,7 +10,7 @@ use crate::linux::interrupts;
 use crate::linux::listener::{Answer, Listener, Notification};
 use crate::linux::procfs::{self, ProcessMemory, Status};
 use crate::outcome::Elapsed;
-use crate::protocol::{request, Page, SECOND, START};
+use crate::protocol::{Page, SECOND, START, request};
 use crate::scheduler::{Awaited, Scheduler, ThreadId, Wake};
 use crate::terminal::Progress;
 use nix::errno::Errno;

@@ -86,11 +86,7 @@ fn without_prefixes(line: &str) -> &str {
     let line = numbered.map_or(line, |(_, rest)| rest);
     let is_process = |name: &str| name.starts_with('[') && name.rsplit_once('-').is_some_and(|(_, it)| is_number(it));
     let line = line.split_once("] ").filter(|(name, _)| is_process(name)).map_or(line, |(_, rest)| rest);
-    if line.starts_with("FAILED ") {
-        line.split_once(" - ").map_or(line, |(test, _)| test)
-    } else {
-        line
-    }
+    if line.starts_with("FAILED ") { line.split_once(" - ").map_or(line, |(test, _)| test) } else { line }
 }
 
 pub(super) fn is_number(text: &str) -> bool {

@@ -11,7 +11,7 @@ mod digest;
 
 pub use digest::Digest;
 
-use digest::{is_heading, is_number, pattern_of, LineKind};
+use digest::{LineKind, is_heading, is_number, pattern_of};
 use std::collections::BTreeSet;
 use std::fmt;
 

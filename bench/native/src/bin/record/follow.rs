@@ -1,6 +1,6 @@
 //! A publisher, a recorder with the usual flush interval, and a follower, each in a process of its own.
 
-use super::roles::{record, wait, with_publisher, Counters, Options, TIMEOUT};
+use super::roles::{Counters, Options, TIMEOUT, record, wait, with_publisher};
 use shoal_bags::{McapFollower, Next, PollCounts};
 use shoal_bench_native::{exit_code, start};
 use shoal_rmw::{Outcome, Publisher, Result};

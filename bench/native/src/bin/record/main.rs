@@ -7,7 +7,7 @@ mod roles;
 
 use clap::Parser;
 use nix::libc;
-use roles::{Counters, Options, IMAGE, RATE};
+use roles::{Counters, IMAGE, Options, RATE};
 use shoal_bench_native::{exit_code, exit_code_and_usage, start};
 use shoal_tests::own::in_own_directory;
 use shoal_tests::process::shared;

@@ -2,7 +2,7 @@
 //! the bag. Each process exits with 0 if its checks passed.
 
 use shoal_bags::{
-    repair, validate, End, Event, McapFollower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
+    End, Event, McapFollower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection, repair, validate,
 };
 use shoal_rmw::{Outcome, Publisher, Qos, Result};
 use shoal_test_fixtures::bytes_type;

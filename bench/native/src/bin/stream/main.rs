@@ -8,7 +8,7 @@ mod roles;
 use clap::Parser;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use roles::{Counters, Options, BROKEN, FINISHED, NOT_ENDED};
+use roles::{BROKEN, Counters, FINISHED, NOT_ENDED, Options};
 use shoal_bench_harness::usage::rss;
 use shoal_bench_native::{exit_code, start};
 use shoal_tests::own::{in_own_directory, join_and_leave, shared_memory};

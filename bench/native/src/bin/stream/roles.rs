@@ -2,7 +2,7 @@
 //! if its checks passed.
 
 use shoal_rmw::{
-    wait_in, InterruptMode, Offered, Outcome, Publisher, Result, Stream, Subscription, SubscriptionOptions, Waitable,
+    InterruptMode, Offered, Outcome, Publisher, Result, Stream, Subscription, SubscriptionOptions, Waitable, wait_in,
 };
 use shoal_test_fixtures::bytes_type;
 use shoal_test_fixtures::queues::keep_all;

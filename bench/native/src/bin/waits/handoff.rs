@@ -1,11 +1,11 @@
 //! Measures the time from a publish until the reader's wait returns, at several rates. One reader spins for a moment
 //! before it sleeps, the other sleeps at once. The comparison shows what spinning gains and what it costs.
 
-use super::common::{profile, publisher, Child, Summary, TOPIC};
+use super::common::{Child, Summary, TOPIC, profile, publisher};
 use shoal_bench_harness::clock::{cpu, now};
-use shoal_rmw::{sleep_at_once, wait_in, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable};
+use shoal_rmw::{InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable, sleep_at_once, wait_in};
 use shoal_test_fixtures::bytes_type;
-use shoal_tests::own::{join, Number};
+use shoal_tests::own::{Number, join};
 use shoal_tests::process::shared;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;

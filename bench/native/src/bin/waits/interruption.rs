@@ -4,21 +4,21 @@
 //! its status), and all threads have reported that they are about to wait. A thread whose wait has returned sleeps
 //! until the others have returned, too.
 
-use super::common::{profile, publisher, Child, Summary, TOPIC};
-use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
+use super::common::{Child, Summary, TOPIC, profile, publisher};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use nix::unistd::Pid;
 use shoal_bench_harness::clock::now;
 use shoal_bench_harness::usage;
 use shoal_rmw::{
-    wait_in, ArmError, Interrupt, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable,
+    ArmError, Interrupt, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable, wait_in,
 };
 use shoal_shm::futex;
 use shoal_test_fixtures::bytes_type;
-use shoal_tests::own::{join, Number};
+use shoal_tests::own::{Number, join};
 use shoal_tests::process::{shared, signal};
+use std::sync::Barrier;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicU32, AtomicU64};
-use std::sync::Barrier;
 use std::time::{Duration, Instant};
 
 const SIGNAL: Signal = Signal::SIGUSR1;

@@ -5,17 +5,17 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, Context as _, Result};
-use shoal_bench::peer::{namespace, Setup};
+use anyhow::{Context as _, Result, bail};
+use shoal_bench::peer::{Setup, namespace};
 use shoal_bench_harness::percentile::percentile;
 use shoal_bench_harness::usage;
 use shoal_test_support::TempDir;
 
-use super::harness::{percentiles, Report, Task, Traffic};
+use super::harness::{Report, Task, Traffic, percentiles};
 use super::tail::TOPICS_PER_PROCESS;
 use crate::child::Process;
 use crate::contender::Contender;
-use crate::figures::{Figure, CPU, DELIVERED, LATENCY, TAIL};
+use crate::figures::{CPU, DELIVERED, Figure, LATENCY, TAIL};
 use crate::system;
 use crate::work::Runner;
 

@@ -1,10 +1,10 @@
 //! The baseline of the headline rows: one buffer in shared memory, and a futex for each subscriber.
 
 use std::fs::File;
-use std::ptr::{copy_nonoverlapping, null, NonNull};
+use std::ptr::{NonNull, copy_nonoverlapping, null};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::harness::{read_stamp, write_stamp, Receiver, Result, Sender, Task, Traffic, Transport};
+use super::harness::{Receiver, Result, Sender, Task, Traffic, Transport, read_stamp, write_stamp};
 use crate::role::baseline::{aligned, buffer, map_file, send};
 use crate::role::one_way::{CACHE_LINE, WORDS_SIZE};
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use shoal_bench_harness::clock::{cpu, now, sleep_until, SECOND};
+use shoal_bench_harness::clock::{SECOND, cpu, now, sleep_until};
 use shoal_bench_harness::percentile::percentile;
 
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;

@@ -8,7 +8,7 @@
 //! the subscribers and any daemon.
 //!
 //! - An RMW sends a C++ `UInt8MultiArray`, or `uint8[N]` for loans and fixed sizes, reliably and with a depth of 10.
-//! - iceoryx2 (bench/iceoryx2, which needs Rust 1.89) uses its own API for one thread, and sleeps on an event. To poll,
+//! - iceoryx2 (bench/iceoryx2) uses its own API for one thread, and sleeps on an event. To poll,
 //!   it calls `receive` in a loop.
 //! - The baseline copies into one shared buffer and out of it, and has a bare futex for each subscriber.
 //!
@@ -38,7 +38,7 @@ const fn polling(size: usize) -> Traffic {
 }
 
 const fn many(topics: usize) -> Traffic {
-    assert!(topics % tail::TOPICS_PER_PROCESS == 0);
+    assert!(topics.is_multiple_of(tail::TOPICS_PER_PROCESS));
     Traffic { subscribers: 2, topics, ..one_way(64, 100) }
 }
 

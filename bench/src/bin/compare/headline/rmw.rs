@@ -2,7 +2,7 @@
 
 use shoal_bench::rmw_api::{ByteArray, Profile, Publisher, Session, Subscription};
 
-use super::harness::{read_stamp, write_stamp, Receiver, Result, Sender, Traffic, Transport, DEPTH};
+use super::harness::{DEPTH, Receiver, Result, Sender, Traffic, Transport, read_stamp, write_stamp};
 
 pub struct RmwTransport {
     pub session: Session,

@@ -4,10 +4,10 @@
 use std::sync::{Barrier, Mutex, PoisonError};
 use std::time::Duration;
 
-use shoal_bench_harness::clock::{now, sleep_until, SECOND};
+use shoal_bench_harness::clock::{SECOND, now, sleep_until};
 
 use super::harness::{
-    self, begin, finish, subscribe, Receiver, Report, Result, Sender, Task, Transport, END, MIN_WARM_UP, WARM_UP,
+    self, END, MIN_WARM_UP, Receiver, Report, Result, Sender, Task, Transport, WARM_UP, begin, finish, subscribe,
 };
 
 /// How many publishers or subscribers a process has.

@@ -6,12 +6,12 @@ use std::os::fd::AsRawFd;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use anyhow::{anyhow, Context as _, Result};
+use anyhow::{Context as _, Result, anyhow};
 use serde_json::json;
 use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// Maps the first `len` bytes of the job's file. The mapping is never removed.
@@ -81,11 +81,7 @@ pub fn carry_ping(job: &Job, control: &Control) -> Result<()> {
 
 /// How many bytes of a payload its receiver copies out of shared memory.
 pub(super) fn copied_bytes(job: &Job) -> usize {
-    if job.in_place {
-        size_of::<u64>()
-    } else {
-        job.size
-    }
+    if job.in_place { size_of::<u64>() } else { job.size }
 }
 
 fn trips(job: &Job, control: &Control, mut put: impl FnMut(), mut get: impl FnMut()) -> Result<()> {

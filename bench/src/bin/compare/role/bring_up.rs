@@ -10,7 +10,7 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 
 use super::baseline::words;
 use super::common::service_type;
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// How many publishers and how many subscriptions each process has.

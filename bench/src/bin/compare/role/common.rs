@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 use shoal_bench::rmw_api::{Message, ServiceType};
 use shoal_bench_harness::clock::cpu;
 
@@ -15,11 +15,7 @@ const MATCH_TIMEOUT: Duration = Duration::from_secs(30);
 pub fn bytes(job: &Job) -> Result<Message> {
     let (mut message, size) = (Message::new(job.payload.load()?)?, job.size);
     message.set_bytes(size);
-    if message.bytes().len() == size {
-        Ok(message)
-    } else {
-        bail!("there is no memory for a message of {size} bytes")
-    }
+    if message.bytes().len() == size { Ok(message) } else { bail!("there is no memory for a message of {size} bytes") }
 }
 
 /// The type of the measured service.

@@ -10,7 +10,7 @@ use shoal_bench_harness::histogram::Times;
 use shoal_bench_harness::usage::process_faults;
 
 use super::common::{bytes, until};
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// A message is lost if it does not return within this time.

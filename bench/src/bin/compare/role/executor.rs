@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use anyhow::{anyhow, Result};
+use anyhow::{Result, anyhow};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shoal_bench::node::StandardEntities;
@@ -13,7 +13,7 @@ use shoal_bench_harness::histogram::Times;
 
 use super::common::until;
 use super::stream::IDLE_TIMEOUT;
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::headline::harness::{read_stamp, write_stamp};
 use crate::job::Job;
 use crate::topology::{self, Node, Output};

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 use shoal_bench::rmw_api::{Profile, Publisher, Subscription};
 use shoal_bench_harness::clock::now;
 use shoal_bench_harness::histogram::Times;
 
 use super::common::{bytes, until};
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// How often the late joiner joins.

@@ -12,9 +12,9 @@ use shoal_bench_harness::clock::now;
 use shoal_bench_harness::histogram::Times;
 use shoal_bench_harness::usage::process_faults;
 
-use super::common::{bytes, until, SubscriberCpu};
+use super::common::{SubscriberCpu, bytes, until};
 use super::stream::IDLE_TIMEOUT;
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// The Python script that implements all of these nodes.

@@ -5,8 +5,8 @@ use serde_json::json;
 use shoal_bench::rmw_api::{Message, MessageType, Subscription};
 
 use super::common::until;
-use super::echo::{answer_until_stopped, Pair};
-use crate::control::{send_json, Control};
+use super::echo::{Pair, answer_until_stopped};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// An image that is sent again and again.
@@ -77,11 +77,7 @@ pub fn holder(job: &Job, control: &Control) -> Result<()> {
     let mut message = Message::new(ty)?;
     control.ready()?;
     until("a message arrives", || {
-        if job.in_place {
-            Ok(subscription.take_in_place(&mut message)?)
-        } else {
-            Ok(subscription.take(&mut message)?)
-        }
+        if job.in_place { Ok(subscription.take_in_place(&mut message)?) } else { Ok(subscription.take(&mut message)?) }
     })?;
     send_json(&json!({ "sum": message.read_bytes().iter().map(|byte| u64::from(*byte)).sum::<u64>() }))?;
     control.wait_for_stop();

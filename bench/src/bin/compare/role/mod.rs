@@ -15,7 +15,7 @@ mod window;
 
 use crate::control::Control;
 use crate::job::Job;
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 
 macro_rules! roles {
     ($($(#[$doc:meta])* $name:ident = $text:literal => $run:path,)*) => {

@@ -12,7 +12,7 @@ use shoal_bench_harness::histogram::Times;
 
 use super::baseline::{copied_bytes, map, receive, send};
 use super::common::SubscriberCpu;
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// The distance in bytes between the futex words of two sinks.

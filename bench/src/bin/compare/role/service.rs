@@ -9,7 +9,7 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 
 use super::common::{service_type, until};
-use crate::control::{send_json, Control};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 const LOSS_TIMEOUT: Duration = Duration::from_secs(2);

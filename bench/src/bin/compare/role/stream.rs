@@ -9,8 +9,8 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 use shoal_bench_harness::usage::process_faults;
 
-use super::common::{bytes, until, SubscriberCpu};
-use crate::control::{send_json, Control};
+use super::common::{SubscriberCpu, bytes, until};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// After the signal to stop, a sink ends when no message has arrived for this long.
@@ -64,11 +64,7 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     let (mut times, mut received, mut first, mut last) = (Times::default(), 0u64, 0, 0);
     let mut cpu_time = SubscriberCpu::default();
     let take = |message: &mut Message| {
-        if job.in_place {
-            subscription.take_in_place(message)
-        } else {
-            subscription.take(message)
-        }
+        if job.in_place { subscription.take_in_place(message) } else { subscription.take(message) }
     };
     loop {
         let ready = session.wait(&[&subscription], &[], &[], Some(IDLE_TIMEOUT))?;

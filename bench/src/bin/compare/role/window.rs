@@ -6,8 +6,8 @@ use serde_json::json;
 use shoal_bench_harness::clock::{nanos, now};
 
 use super::common::{bytes, until};
-use super::echo::{answer_until_stopped, Pair};
-use crate::control::{send_json, Control};
+use super::echo::{Pair, answer_until_stopped};
+use crate::control::{Control, send_json};
 use crate::job::Job;
 
 /// How many unconfirmed batches may be in flight.

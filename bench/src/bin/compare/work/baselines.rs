@@ -4,13 +4,13 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 
-use super::{number, Runner, Work, IMAGE};
+use super::{IMAGE, Runner, Work, number};
 use crate::child::Process;
 use crate::figures::Figure;
 use crate::job::{Job, Payload};
+use crate::role::Role;
 use crate::role::baseline::payload_file_size;
 use crate::role::one_way::WORDS_SIZE;
-use crate::role::Role;
 
 impl Runner {
     /// Measures the baselines of a row: the unavoidable part of its work.

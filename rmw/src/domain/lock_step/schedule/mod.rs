@@ -21,10 +21,10 @@ use std::time::{Duration, Instant};
 
 use shoal_registry::SlotId;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd, CHECK_PERIOD};
+use shoal_shm::turn::{CHECK_PERIOD, Concern, Concerns, Turn, TurnEnd};
 
 use super::process::{Sleep, ThreadId, ThreadSnapshot};
-use super::thread::{Activity, Awaited, Thread, MAX_POLLS};
+use super::thread::{Activity, Awaited, MAX_POLLS, Thread};
 use super::view::{EndpointOrder, View};
 use crate::domain::callbacks::interface::QueueDepth;
 

@@ -54,7 +54,7 @@ pub(crate) fn bits(mut mask: u64) -> impl Iterator<Item = u64> {
         if mask == 0 {
             return None;
         }
-        let bit = mask & mask.wrapping_neg();
+        let bit = mask.isolate_lowest_one();
         mask &= mask - 1;
         Some(bit)
     })

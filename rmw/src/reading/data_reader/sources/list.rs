@@ -137,10 +137,10 @@ impl SourceList {
             ALL_CLASSES => registry.graph().for_each_matching(setup.writer_kind, topic, match_key, visit),
             some => registry.graph().for_each_in_classes(some, setup.writer_kind, topic, match_key, visit),
         }
-        if result.has_new {
-            if let Some(dropped) = registry.own(setup.slot).dropped() {
-                dropped.record_found(mono_ns());
-            }
+        if result.has_new
+            && let Some(dropped) = registry.own(setup.slot).dropped()
+        {
+            dropped.record_found(mono_ns());
         }
         result
     }

@@ -3,7 +3,7 @@
 
 use std::cell::Cell;
 
-use shoal_registry::{gid, Gid, Kind, KnownSlot, SlotId};
+use shoal_registry::{Gid, Kind, KnownSlot, SlotId, gid};
 
 use crate::reading::data_reader::remote_losses::RemoteLosses;
 

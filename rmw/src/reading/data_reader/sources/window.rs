@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shoal_registry::{History, Kind, KEEP_ALL_DEPTH};
+use shoal_registry::{History, KEEP_ALL_DEPTH, Kind};
 
 use super::source::Source;
 use crate::domain::matching::is_lossless;

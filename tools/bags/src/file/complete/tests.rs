@@ -4,10 +4,10 @@ use super::PAGE;
 use crate::file::chunk::{Chunk, Stamp};
 use crate::file::writer::{Compression, McapWriter};
 use crate::topic::Topic;
+use mcap::Summary;
 use mcap::read::LinearReader;
 use mcap::records::Record;
-use mcap::Summary;
-use shoal_test_support::{sized, TempDir};
+use shoal_test_support::{TempDir, sized};
 use std::cell::RefCell;
 
 pub(super) enum Change {

@@ -53,10 +53,10 @@ impl Logs {
         let result = change(&mut log);
         let mut page = [0; PAGE];
         page[..HEADER].copy_from_slice([key, now.0].map(u64::to_le_bytes).as_flattened());
-        if postcard::to_slice(&log, &mut page[HEADER..]).is_ok() {
-            if let Err(reason) = self.file.write_all_at(&page, offset) {
-                self.warn_once(&format!("this bridge cannot record it: {reason}. Make /dev/shm larger"));
-            }
+        if postcard::to_slice(&log, &mut page[HEADER..]).is_ok()
+            && let Err(reason) = self.file.write_all_at(&page, offset)
+        {
+            self.warn_once(&format!("this bridge cannot record it: {reason}. Make /dev/shm larger"));
         }
         result
     }

@@ -24,17 +24,17 @@ mod logs;
 
 pub use self::log::{BridgeKind, ZENOH_DELAY_TIMEOUT};
 
-use self::log::{Verdict, CAPACITY};
+use self::log::{CAPACITY, Verdict};
 use crate::files;
 use crate::local::graph::is_bridge_node;
 use crate::member::{Site, ZENOH_NODE};
-use crate::time::{now, Time};
+use crate::time::{Time, now};
 use logs::Logs;
-use shoal_rmw::tools::{read_note, remote_identity, Relayed};
+use shoal_rmw::tools::{Relayed, read_note, remote_identity};
 use shoal_rmw::{Context, Detail, Kind};
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -220,7 +220,7 @@ impl MessageNames {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shoal_rmw::{graph, Node};
+    use shoal_rmw::{Node, graph};
     use shoal_test_fixtures::{context, domain};
 
     #[test]

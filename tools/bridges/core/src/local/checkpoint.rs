@@ -11,7 +11,7 @@
 
 use super::services::Call;
 use crate::files::{self, LeftFile};
-use crate::time::{timestamp, Time};
+use crate::time::{Time, timestamp};
 use serde::{Deserialize, Serialize};
 use shoal_rmw::{Context, Gid, ServiceInfo};
 use std::collections::{HashMap, HashSet};

@@ -122,14 +122,14 @@ impl Cursor {
         if self.sequence < stream.head() {
             return None;
         }
-        if !self.has_ended {
-            if let Some(ending) = stream.ending() {
-                self.has_ended = true;
-                return Some(match ending {
-                    Ending::Finished(_) => End::Finished,
-                    Ending::Broken(_) => End::Broken,
-                });
-            }
+        if !self.has_ended
+            && let Some(ending) = stream.ending()
+        {
+            self.has_ended = true;
+            return Some(match ending {
+                Ending::Finished(_) => End::Finished,
+                Ending::Broken(_) => End::Broken,
+            });
         }
         if stream.has_left() && !self.has_left {
             self.has_left = true;

@@ -2,7 +2,7 @@
 //! is alive.
 
 use super::stream::Stream;
-use crate::time::{span, Time};
+use crate::time::{Time, span};
 use shoal_rmw::{Liveliness, Qos};
 use std::collections::HashMap;
 use std::hash::Hash;

@@ -3,14 +3,14 @@
 //! Each message is checked against the peer's quotas. If shared memory or a KEEP_ALL subscription is full, a reliable
 //! or latched message waits in a queue. A message that is given up is added to the subscriptions' lost counts.
 
-use crate::endpoint::{Endpoint, Serialized, HEADER};
-use crate::memory::{history, Account, Room};
+use crate::endpoint::{Endpoint, HEADER, Serialized};
+use crate::memory::{Account, Room, history};
 use crate::rejections::Excess;
-use crate::time::{self, span, Time};
+use crate::time::{self, Time, span};
 use crate::traffic::Traffic;
-use shoal_rmw::tools::{kept, Relayed, MAX_KEYS};
+use shoal_rmw::tools::{MAX_KEYS, Relayed, kept};
 use shoal_rmw::{
-    Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Reliability, Result, KEEP_ALL_DEPTH,
+    Durability, Error, Gid, KEEP_ALL_DEPTH, Liveliness, Node, Outgoing, Publisher, Qos, Reliability, Result,
 };
 use std::collections::VecDeque;
 use std::ops::Range;

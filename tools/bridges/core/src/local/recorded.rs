@@ -5,11 +5,11 @@
 //! service may safely get its request twice.
 
 use super::action;
-use super::checkpoint::{self, group_id, inherit, Checkpoints, Progress};
+use super::checkpoint::{self, Checkpoints, Progress, group_id, inherit};
 use super::services::{Call, ProxyServices};
 use crate::endpoint::Endpoint;
 use crate::files::{self, LeftFile};
-use crate::time::{self, least, timestamp, Time};
+use crate::time::{self, Time, least, timestamp};
 use shoal_rmw::action_names::{CANCEL_GOAL, GET_RESULT};
 use shoal_rmw::{Callback, Context, Gid, Node, Result};
 use std::collections::HashSet;

@@ -2,7 +2,7 @@
 
 use super::client::{EarlyRequests, ProxyClient};
 use super::cursor::{Cursor, End, Limits};
-use super::graph::{slots_for_proxies, TypeHashes, MAX_PROXIES};
+use super::graph::{MAX_PROXIES, TypeHashes, slots_for_proxies};
 use super::leases::{Heartbeat, Leases};
 use super::outbound::{LocalPublisher, Outbound, Sending};
 use super::publisher::{Affected, ProxyPublisher, Unpublished};
@@ -14,10 +14,10 @@ use crate::time::Time;
 use crate::traffic::Traffic;
 use shoal_rmw::filter::{Portable, SampleFilter};
 use shoal_rmw::tools::Relay;
-use shoal_rmw::{graph, Context, EventKind, History, Incoming, Kind, Liveliness, Node, Qos, Subscription};
+use shoal_rmw::{Context, EventKind, History, Incoming, Kind, Liveliness, Node, Qos, Subscription, graph};
 use shoal_test_fixtures::services::{echo, response};
 use shoal_test_fixtures::{
-    bytes_type, client, context, depth, domain, latched, node, publisher, send, service, subscription, take_all, Bytes,
+    Bytes, bytes_type, client, context, depth, domain, latched, node, publisher, send, service, subscription, take_all,
 };
 use std::sync::Arc;
 use std::time::Duration;

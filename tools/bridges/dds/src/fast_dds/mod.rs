@@ -21,11 +21,11 @@ mod sys {
 }
 
 pub(crate) use interposition::sockets::{
-    add_announcement_writer, clear_unidentified_peers, unidentified_peers, Mute, ACKNOWLEDGEMENTS,
+    ACKNOWLEDGEMENTS, Mute, add_announcement_writer, clear_unidentified_peers, unidentified_peers,
 };
 pub(crate) use interposition::type_support::{announce_for_humble, announces_for_humble, supports_keys};
-pub(crate) use native::{interfaces, set_writer_defaults, Interfaces};
-pub(crate) use participant::{add_own, is_own, DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory};
-pub(crate) use plugin::{prepare_environment, Plugin};
+pub(crate) use native::{Interfaces, interfaces, set_writer_defaults};
+pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory, add_own, is_own};
+pub(crate) use plugin::{Plugin, prepare_environment};
 pub(crate) use services::{DdsClient, DdsService};
 pub(crate) use topics::{DdsReader, DdsWriter};

@@ -12,7 +12,7 @@ use crate::send_queue::SHORT_DATAGRAM;
 use nix::libc;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::ffi::{c_void, CStr, CString};
+use std::ffi::{CStr, CString, c_void};
 use std::net::Ipv4Addr;
 
 type Object = *const c_void;

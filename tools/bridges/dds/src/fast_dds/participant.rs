@@ -2,7 +2,7 @@
 //! `rmw_fastrtps_cpp` (the plugin).
 
 use super::interposition::checks::Setup;
-use super::plugin::{c_string, other_distribution, string, Handle, Plugin};
+use super::plugin::{Handle, Plugin, c_string, other_distribution, string};
 use super::{qos, sys};
 use crate::entity::{Guid, ParticipantId};
 use crate::environment::{DiscoveryRange, Environment};

@@ -4,7 +4,7 @@ use super::interposition::{sockets, type_support};
 use super::sys;
 use crate::error::{Error, Result};
 use libloading::Library;
-use std::ffi::{c_char, CStr, CString, OsString};
+use std::ffi::{CStr, CString, OsString, c_char};
 use std::path::PathBuf;
 use std::ptr::NonNull;
 
@@ -28,7 +28,8 @@ pub(crate) fn prepare_environment() {
     // The plugin's calls of its own `rmw_` functions would go to a preloaded RMW.
     if let Ok(preloaded) = std::env::var("LD_PRELOAD") {
         let others: Vec<_> = preloaded.split([':', ' ']).filter(|library| !library.contains("librmw_")).collect();
-        std::env::set_var("LD_PRELOAD", others.join(":"));
+        // SAFETY: `prepare_environment` runs before any thread is started.
+        unsafe { std::env::set_var("LD_PRELOAD", others.join(":")) };
     }
     // A service manager does not source the setup file of ROS 2, so add the installation's library folders.
     let installed = std::env::current_exe().ok().and_then(|program| Some(program.parent()?.parent()?.join("lib")));
@@ -38,14 +39,16 @@ pub(crate) fn prepare_environment() {
         let multiarch = lib.join(format!("{}-linux-gnu", std::env::consts::ARCH));
         let all: Option<OsString> = std::env::join_paths(given.chain([lib, multiarch])).ok();
         if let Some(all) = all {
-            std::env::set_var("LD_LIBRARY_PATH", all);
+            // SAFETY: `prepare_environment` runs before any thread is started.
+            unsafe { std::env::set_var("LD_LIBRARY_PATH", all) };
         }
     }
 }
 
 fn set_default(variable: &str, value: &str) {
     if std::env::var_os(variable).is_none_or(|given| given.is_empty()) {
-        std::env::set_var(variable, value);
+        // SAFETY: `prepare_environment` runs before any thread is started.
+        unsafe { std::env::set_var(variable, value) };
     }
 }
 

@@ -3,7 +3,7 @@
 use super::interposition::{sockets, type_support};
 use super::listener::Listener;
 use super::participant::DdsNode;
-use super::plugin::{c_string, Handle};
+use super::plugin::{Handle, c_string};
 use super::{qos, sys};
 use crate::entity::{Guid, RequestId};
 use crate::error::Result;

@@ -4,23 +4,23 @@
 //! how each message is sent and when to pause. The send queues are the bridge's own, between Fast DDS and the network,
 //! and skip messages for a host that is behind. A name that does not begin with `/` is used on DDS unchanged.
 
-use super::interposition::sockets::{self, with_queues, ACKNOWLEDGEMENTS};
+use super::interposition::sockets::{self, ACKNOWLEDGEMENTS, with_queues};
 use super::interposition::type_support;
 use super::listener::Listener;
 use super::native::use_short_fragments;
-use super::participant::{is_own, DdsNode};
-use super::plugin::{c_string, Handle};
+use super::participant::{DdsNode, is_own};
+use super::plugin::{Handle, c_string};
 use super::{qos, sys};
 use crate::deliveries::{Deliveries, Review};
 use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
-use crate::send_queue::{Depth, GoodLinks, Recipients, Transmission, SHORT_DATAGRAM};
+use crate::send_queue::{Depth, GoodLinks, Recipients, SHORT_DATAGRAM, Transmission};
 use crate::writer::{Congestion, Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_rmw::{Durability, History, KeyFields};
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::c_void;
@@ -35,7 +35,7 @@ unsafe extern "C" fn call_back(callback: *const c_void, _count: usize) {
     unsafe { (*callback.cast::<Callback>())() };
 }
 
-extern "C" {
+unsafe extern "C" {
     fn shoal_dds_set_timestamp(nanoseconds: i64);
 }
 
@@ -77,10 +77,11 @@ pub(crate) struct DdsWriter {
 impl DdsWriter {
     pub(crate) fn new(node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<Self> {
         let (rmw, name, qos) = (&node.plugin.0, c_string(&endpoint.name)?, qos::to_rmw(endpoint));
-        if endpoint.qos.durability == Durability::TransientLocal && !node.setup.has_writer_profile {
-            if let Err(reason) = use_short_fragments(&endpoint.name) {
-                log::warn!("a large message of {:?} may flood a slow link: {reason}", endpoint.name);
-            }
+        if endpoint.qos.durability == Durability::TransientLocal
+            && !node.setup.has_writer_profile
+            && let Err(reason) = use_short_fragments(&endpoint.name)
+        {
+            log::warn!("a large message of {:?} may flood a slow link: {reason}", endpoint.name);
         }
         let keys = keys::of(&endpoint.type_name);
         let ty = type_support::message(&endpoint.type_name, endpoint.type_hash, keys.is_some());

@@ -36,20 +36,22 @@ impl Watch {
     /// Counts a check, and returns whether the current take is stuck.
     #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
     fn check(&self) -> bool {
-        let before = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |age| (age > 0).then_some(age + 1));
+        let before = self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |age| (age > 0).then_some(age + 1));
         before.is_ok_and(|age| age > MAX_CHECKS)
     }
 }
 
 /// Starts the watchdog's thread. Call this once per process.
 pub(super) fn start() -> Result<()> {
-    std::thread::Builder::new().name("watchdog".into()).spawn(|| loop {
-        std::thread::sleep(CHECK_PERIOD);
-        let mut watches = WATCHES.lock();
-        watches.retain(|watch| watch.strong_count() > 0);
-        if watches.iter().filter_map(Weak::upgrade).any(|watch| watch.check()) {
-            log::warn!("Fast DDS has been stuck in a take for {MAX_CHECKS} s, so messages from DDS are lost");
-            std::process::abort();
+    std::thread::Builder::new().name("watchdog".into()).spawn(|| {
+        loop {
+            std::thread::sleep(CHECK_PERIOD);
+            let mut watches = WATCHES.lock();
+            watches.retain(|watch| watch.strong_count() > 0);
+            if watches.iter().filter_map(Weak::upgrade).any(|watch| watch.check()) {
+                log::warn!("Fast DDS has been stuck in a take for {MAX_CHECKS} s, so messages from DDS are lost");
+                std::process::abort();
+            }
         }
     })?;
     Ok(())

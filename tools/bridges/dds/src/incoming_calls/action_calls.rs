@@ -10,7 +10,7 @@
 //! With TCP, encryption or Fast DDS's shared memory, the bridge sees a gap only at the client's next request of the
 //! same kind.
 
-use crate::entity::{Guid, RequestId, REMATCH_DELAY};
+use crate::entity::{Guid, REMATCH_DELAY, RequestId};
 use crate::payload::CycloneHeader;
 use serde::{Deserialize, Serialize};
 use shoal_bridge_core::files;

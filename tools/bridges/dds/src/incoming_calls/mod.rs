@@ -8,7 +8,7 @@
 
 pub(crate) mod action_calls;
 
-use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
+use crate::entity::{Guid, ParticipantId, RequestId, peer_name};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::payload::Payload;

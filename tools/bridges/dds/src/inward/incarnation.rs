@@ -63,11 +63,7 @@ impl Incarnation {
     /// How many messages before `sequence` were missed between the previous proxy and this one. Call this for the first
     /// message of a proxy, before that message is [observed](Self::observe).
     pub(super) fn missed_before(&self, sequence: u64) -> u64 {
-        if self.record.is_wanted {
-            sequence.saturating_sub(self.record.last).saturating_sub(1)
-        } else {
-            0
-        }
+        if self.record.is_wanted { sequence.saturating_sub(self.record.last).saturating_sub(1) } else { 0 }
     }
 
     /// The last message that the volatile subscriptions of an earlier proxy have received, if they want more.

@@ -12,7 +12,7 @@
 
 use super::primary_readers::AcceptedCopy;
 use shoal_bridge_core::local::publisher::Affected;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use std::collections::HashSet;
 
 /// The capacity of `ahead` and of `missed_by_joiners`. Beyond it, a subscription may count a loss twice.

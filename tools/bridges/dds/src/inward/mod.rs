@@ -28,7 +28,7 @@ mod tests;
 mod topic;
 
 use crate::checkpoint::Checkpoint;
-use crate::entity::{peer_name, Guid, Ignored};
+use crate::entity::{Guid, Ignored, peer_name};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
 use crate::warnings::Warning;
@@ -42,10 +42,10 @@ use shoal_bridge_core::handover::{Key, MessageNames};
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
-use shoal_bridge_core::time::{now, span, Time};
+use shoal_bridge_core::time::{Time, now, span};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::tools::kept;
-use shoal_rmw::{qos_compatible, Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability};
+use shoal_rmw::{Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability, qos_compatible};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use topic::Topic;
@@ -203,10 +203,9 @@ impl Inward {
         let orphan = self.passive_mirrors.iter().find(|(_, passive)| is_orphan(passive)).map(|(gid, _)| *gid);
         if let Some((successor, PassiveMirror { node, on_dds, .. })) =
             orphan.and_then(|gid| self.passive_mirrors.remove_entry(&gid))
+            && let Err(reason) = self.add_mirror(successor, topic, &node, &on_dds)
         {
-            if let Err(reason) = self.add_mirror(successor, topic, &node, &on_dds) {
-                log::warn!("a subscription of {topic:?} gets no more messages from DDS: {reason}");
-            }
+            log::warn!("a subscription of {topic:?} gets no more messages from DDS: {reason}");
         }
         self.change(topic, |topic| topic.remove_reader(gid));
         self.review_history_reader(topic);

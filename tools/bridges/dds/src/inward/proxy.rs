@@ -13,24 +13,24 @@
 //!
 //! A subscription with bounds that rejoins may get only the newest message of the history, and logs that.
 
-use super::forwarded::{depth_for, ForwardedHistory, MAX_DEPTH};
+use super::forwarded::{ForwardedHistory, MAX_DEPTH, depth_for};
 use super::incarnation::Incarnation;
 use super::loss_attribution::LossAttribution;
-use super::primary_readers::{is_latched, AcceptedCopy, PrimaryReaders};
+use super::primary_readers::{AcceptedCopy, PrimaryReaders, is_latched};
 use crate::entity::SampleInfo;
 use crate::error::Result;
 use crate::payload::Payload;
-use crate::warnings::{Warning, Warnings, LOG_TOPIC};
+use crate::warnings::{LOG_TOPIC, Warning, Warnings};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
 use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::memory::{Account, MemoryQuotas};
-use shoal_bridge_core::time::{self, span, wall, Time};
+use shoal_bridge_core::time::{self, Time, span, wall};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::tools::{kept, Relayed};
-use shoal_rmw::{qos_compatible, Gid, Node, Qos, Reliability};
+use shoal_rmw::tools::{Relayed, kept};
+use shoal_rmw::{Gid, Node, Qos, Reliability, qos_compatible};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use crate::fast_dds::{DdsClient, DdsNode, DdsReader, DdsWriter};
 use crate::payload::Payload;
 use crate::writer::Writer;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_rmw::Gid;
 use std::sync::Arc;
 

@@ -14,7 +14,7 @@ pub(crate) mod callers;
 mod tests;
 
 use crate::checkpoint::{Checkpoint, SentRequests};
-use crate::entity::{peer_name, Guid, REMATCH_DELAY};
+use crate::entity::{Guid, REMATCH_DELAY, peer_name};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::payload::Payload;
@@ -22,10 +22,10 @@ use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::files::left_behind;
 use shoal_bridge_core::local::action::{self, Recovery};
 use shoal_bridge_core::local::client::MAX_UNANSWERED;
-use shoal_bridge_core::local::recorded::{warn_of_no_response, RecordedCalls};
+use shoal_bridge_core::local::recorded::{RecordedCalls, warn_of_no_response};
 use shoal_bridge_core::local::services::{Attempt, Call, CallId};
 use shoal_bridge_core::rejections::{Excess, Rejections};
-use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::time::{Time, least};
 use shoal_rmw::{Context, Error, Gid, Node};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -273,7 +273,7 @@ impl OutgoingCalls {
                     action::goal_response(false)
                 }
                 Recovery::GiveUp if was_sent => {
-                    return give_up(call, "it may have been executed before an interruption")
+                    return give_up(call, "it may have been executed before an interruption");
                 }
                 Recovery::GiveUp => return give_up(call, "it could not be sent in time"),
             };

@@ -4,7 +4,7 @@ use super::*;
 use crate::testing::{at, checkpoint, endpoint, nodes, payload};
 use shoal_rmw::{GuardCondition, Kind, Qos};
 use shoal_test_fixtures::services::response;
-use shoal_test_fixtures::{client, Bytes};
+use shoal_test_fixtures::{Bytes, client};
 use std::cell::RefCell;
 use std::rc::Rc;
 

@@ -11,13 +11,13 @@
 //! kind of reader. It warns of both: see [`Backlog::may_have_withheld_wrongly`] and [`Backlog::has_leaked`].
 
 use super::relays::RelayId;
-use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
+use crate::entity::{ANNOUNCEMENT_DELAY, Guid};
 use crate::send_queue::Recipients;
 use crate::writer::{Route, Writer};
-use shoal_bridge_core::local::outbound::{JoinPoints, Relays, NOTABLE_WAIT};
+use shoal_bridge_core::local::outbound::{JoinPoints, NOTABLE_WAIT, Relays};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::tools::{Peeked, Relay};
 use shoal_rmw::Durability;
+use shoal_rmw::tools::{Peeked, Relay};
 use std::collections::VecDeque;
 use std::time::Duration;
 

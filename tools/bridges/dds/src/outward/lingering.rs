@@ -7,7 +7,7 @@
 
 use super::mirror::{Mirror, TopicState};
 use super::relays::is_latched;
-use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
+use crate::entity::{ANNOUNCEMENT_DELAY, Guid};
 use crate::writer::Route;
 use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::time::Time;

@@ -3,7 +3,7 @@
 
 use crate::checkpoint::Checkpoint;
 use crate::deliveries::SuspectedLoss;
-use crate::entity::{peer_name, Guid};
+use crate::entity::{Guid, peer_name};
 use crate::error::Result;
 use crate::payload::Payload;
 use crate::writer::{Writer, WriterFactory};
@@ -15,8 +15,8 @@ use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::{Gid, History};
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::AtomicU64;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 pub(super) struct Mirror {
     factory: WriterFactory,

@@ -20,12 +20,12 @@ mod threads;
 mod topic;
 
 use crate::checkpoint::Checkpoint;
-use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
+use crate::entity::{ANNOUNCEMENT_DELAY, Guid};
 use crate::error::Result;
 use crate::keys;
 use crate::writer::WriterFactory;
 use mirror::{Lookup, Mirror, Mirrors};
-use relays::{is_latched, PrefetchRelays, RelayId, RELAY_DEPTH};
+use relays::{PrefetchRelays, RELAY_DEPTH, RelayId, is_latched};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::rules::Rules;

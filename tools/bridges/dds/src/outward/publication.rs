@@ -25,14 +25,14 @@ use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
-use shoal_bridge_core::time::{least, span, wall, Time};
+use shoal_bridge_core::time::{Time, least, span, wall};
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_rmw::tools::{is_lossless, kept, Peeked, Relay};
+use shoal_rmw::tools::{Peeked, Relay, is_lossless, kept};
 use shoal_rmw::{Durability, Liveliness, Qos, Reliability};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// At most this many messages of one publisher are sent before the other publishers of the topic get their turn.

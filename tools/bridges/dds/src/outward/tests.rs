@@ -4,7 +4,7 @@ use super::*;
 use crate::deliveries::Review;
 use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
-use crate::send_queue::{Recipients, MAX_BURST_TIME, SHORT_DATAGRAM};
+use crate::send_queue::{MAX_BURST_TIME, Recipients, SHORT_DATAGRAM};
 use crate::testing::{at, checkpoint, endpoint, nodes, payload};
 use crate::warnings::Warning;
 use crate::writer::{Congestion, Route, Writer};
@@ -499,8 +499,8 @@ fn a_message_keeps_its_timestamp_unless_another_clock_would_end_its_lifespan() {
         let relayed = shoal_rmw::tools::Relayed { origin: 1, sequence: 1, is_history: false, source_timestamp: 77 };
         stepped.publisher.publish(&Payload(vec![0, 1, 0, 0, 5]).outgoing(Some(relayed))).expect("published");
         assert_eq!(stepped.step(0, &[]), [5]);
-        let timestamp = stepped.network.lock().last_timestamp;
-        timestamp
+
+        stepped.network.lock().last_timestamp
     };
     let start = shoal_bridge_core::time::wall();
     assert_eq!(timestamp_on_dds(Qos::INFINITE), 77);

@@ -6,10 +6,10 @@
 use super::topic::Topic;
 use crate::error::{Error, Result};
 use shoal_bridge_core::inbox::Inbox;
-use shoal_bridge_core::time::{least, now, Time};
-use shoal_rmw::{wait, Context, GuardCondition, Waitable};
-use std::sync::mpsc::{sync_channel, Receiver};
+use shoal_bridge_core::time::{Time, least, now};
+use shoal_rmw::{Context, GuardCondition, Waitable, wait};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread::{Builder, JoinHandle, Scope};
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 //! *lingers* until the last messages are delivered. A relay stands for one DDS reader, except for a *prefetch* relay,
 //! which fills a writer before a reader has its relay.
 
-use super::lingering::{JournalPosition, LingeringWriters, LINGER};
+use super::lingering::{JournalPosition, LINGER, LingeringWriters};
 use super::mirror::{Lookup, Mirror, Mirrors, TopicState};
 use super::publication::Publication;
 use super::relays::RelayId;
@@ -19,14 +19,14 @@ use shoal_bridge_core::local::outbound::Outbound;
 use shoal_bridge_core::losses;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Budget, Policy};
-use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::time::{Time, least};
 use shoal_bridge_core::traffic::Counter;
 use shoal_rmw::tools::Relay;
 use shoal_rmw::{Context, Gid, GuardCondition, Kind, Waitable};
 use std::collections::{HashMap, HashSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
-use std::sync::mpsc::{channel, Receiver, Sender, TryRecvError};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::time::Duration;
 
 /// How often a topic checks what does not wake it: acknowledgements, and the main loop's verdict on a publisher.

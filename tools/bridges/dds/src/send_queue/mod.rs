@@ -15,9 +15,9 @@ mod rtps;
 mod tests;
 mod transmission;
 
-pub(crate) use filters::{unidentified_peers, Recipients};
-pub(crate) use path::{Depth, Load, Socket, Via, MAX_BURST_TIME, SHORT_DATAGRAM};
-pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
+pub(crate) use filters::{Recipients, unidentified_peers};
+pub(crate) use path::{Depth, Load, MAX_BURST_TIME, SHORT_DATAGRAM, Socket, Via};
+pub(crate) use rtps::{Acknowledgement, acknowledgements, sender};
 pub(crate) use transmission::{GoodLinks, Transmission};
 
 use crate::entity::Guid;

@@ -104,7 +104,7 @@ pub(super) fn split_preamble(datagram: &[u8]) -> Option<(&[u8], &[u8])> {
     let mut rest = whole_submessages(datagram).skip_while(is_context).peekable();
     let begins_with_fragment = rest.peek()?[0] == DATA_FRAG;
     // A length of zero means "up to the end of the datagram", and submessages are aligned to 4 bytes.
-    let can_be_followed = |it: &[u8]| it[0] != INFO_DST && it[2..4] != [0, 0] && it.len() % 4 == 0;
+    let can_be_followed = |it: &[u8]| it[0] != INFO_DST && it[2..4] != [0, 0] && it.len().is_multiple_of(4);
     (begins_with_fragment && rest.all(can_be_followed)).then(|| datagram.split_at(HEADER + preamble))
 }
 

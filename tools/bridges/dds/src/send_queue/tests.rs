@@ -83,11 +83,13 @@ impl Network {
 
     fn send(&mut self, host: usize, bytes: &[u8], transmission: Option<&mut Transmission>) {
         let datagram = Datagram { via: Via::Address([0; 4].into()), to: ([10, 0, 0, host as u8], 7400).into(), bytes };
-        assert!(self.queues.send(datagram, transmission, self.now, || self
-            .links
-            .get(host)
-            .cloned()
-            .or(self.links.first().cloned())));
+        assert!(
+            self.queues.send(datagram, transmission, self.now, || self
+                .links
+                .get(host)
+                .cloned()
+                .or(self.links.first().cloned()))
+        );
     }
 
     fn write_image(&mut self, hosts: &[usize], sequence: u8, fragments: u8) -> Transmission {

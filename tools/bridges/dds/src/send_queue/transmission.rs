@@ -5,7 +5,7 @@
 //! address is too far behind, that address skips whole messages. Afterwards the bridge asks [`Transmission::skipped`]
 //! how many messages each remote reader has missed in this way.
 
-use super::path::{Depth, PathKey, MAX_DATAGRAM};
+use super::path::{Depth, MAX_DATAGRAM, PathKey};
 use super::rtps;
 use crate::entity::Guid;
 use std::collections::HashSet;

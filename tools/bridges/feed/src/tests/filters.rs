@@ -3,7 +3,7 @@
 use super::domain::Publisher;
 use super::network::LinkFaults;
 use super::simulate;
-use super::site::{filter, Site};
+use super::site::{Site, filter};
 use crate::filter::FilterQueues;
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::time::Time;

@@ -17,9 +17,9 @@ mod site;
 
 use domain::Publisher;
 use network::LinkFaults;
-use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::time::{Time, least};
 use shoal_rmw::{Durability, History, Qos, Reliability};
-use shoal_test_support::{rounds, Rng};
+use shoal_test_support::{Rng, rounds};
 use site::Site;
 use std::time::Duration;
 

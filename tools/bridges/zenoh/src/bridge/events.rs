@@ -2,7 +2,7 @@
 //! remote bridge, node or endpoint announces itself. A *frame* is a message of the feed protocol between two bridges.
 
 use super::Bridge;
-use crate::format::frame::{parse_bridge_token, Frame, FrameBody, Site};
+use crate::format::frame::{Frame, FrameBody, Site, parse_bridge_token};
 use crate::format::token::Token;
 use crate::routes::inbox::Event;
 use shoal_bridge_core::rejections::Excess;

@@ -6,8 +6,8 @@
 //! - A repeated request has 8 more bytes in its attachment. Older bridges drop such a request, so they never execute
 //!   it twice. `rmw_zenoh_cpp` gets no repeated request.
 
-use shoal_rmw::action_names::{key_has_part, GET_RESULT};
 use shoal_rmw::Gid;
+use shoal_rmw::action_names::{GET_RESULT, key_has_part};
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
 use zenoh::query::Query;

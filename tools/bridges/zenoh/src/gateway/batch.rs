@@ -14,7 +14,7 @@ use zenoh_codec::common::extension::skip_all;
 use zenoh_codec::{RCodec, WCodec, Zenoh080, Zenoh080Condition, Zenoh080Header, Zenoh080Reliability};
 use zenoh_protocol::common::{iext, imsg};
 use zenoh_protocol::core::{CongestionControl, Encoding, Priority, Reliability, Timestamp, WireExpr};
-use zenoh_protocol::network::{id, push, response, Mapping, NetworkMessage, Response};
+use zenoh_protocol::network::{Mapping, NetworkMessage, Response, id, push, response};
 use zenoh_protocol::transport::frame::FrameHeader;
 use zenoh_protocol::transport::{self, TransportBody, TransportMessage};
 use zenoh_protocol::zenoh::{self, put};

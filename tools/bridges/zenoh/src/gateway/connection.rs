@@ -20,21 +20,20 @@ use super::peer::Peer;
 use super::pieces::mask_of;
 use super::queue::{Packet, Popped, Queue};
 use super::tcp;
-use super::watchdog::{Watchdog, FAILOVER_TIMEOUT};
+use super::watchdog::{FAILOVER_TIMEOUT, Watchdog};
 use parking_lot::Mutex;
 use shoal_bridge_core::options::{LinkOptions, Quotas};
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rule::Direction;
 use socket2::SockRef;
-use std::convert::Infallible;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::net::{unix, UnixStream};
-use tokio::sync::{mpsc, Notify};
+use tokio::net::{UnixStream, unix};
+use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 use zenoh_protocol::core::Priority;
 use zenoh_protocol::transport::close::reason::MAX_LINKS;
@@ -119,7 +118,7 @@ async fn close_local(mut local: UnixStream) {
 }
 
 /// The tasks of a link run until one of them fails. Its error is the reason why the link ends.
-type End = io::Result<Infallible>;
+type End = io::Result<!>;
 type ToZenoh<'a> = tokio::sync::Mutex<unix::WriteHalf<'a>>;
 
 impl<'a> Connection<'a> {
@@ -174,7 +173,7 @@ impl<'a> Connection<'a> {
                 let (batches, has_bulk) = self.dequeue(&mut pacer);
                 match &batches[..] {
                     [] if !has_bulk && has_closed.load(Ordering::Relaxed) => {
-                        return Err(because("Zenoh has closed it"))
+                        return Err(because("Zenoh has closed it"));
                     }
                     [] if has_bulk || pacer.in_flight() > 0 => {
                         _ = timeout(pacer.pause(Instant::now(), has_bulk), self.queued.notified()).await;

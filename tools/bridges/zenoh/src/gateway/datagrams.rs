@@ -12,7 +12,7 @@
 
 use super::batch::{Batch, WHOLE_BATCH};
 use parking_lot::Mutex;
-use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, CHACHA20_POLY1305};
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
 use socket2::SockRef;
 use std::collections::HashMap;
@@ -64,8 +64,8 @@ impl Port {
     }
 
     /// Hands each datagram to its link, as long as this is polled.
-    pub(super) async fn serve(port: Option<&Self>) -> std::convert::Infallible {
-        let Some(port) = port else { return std::future::pending().await };
+    pub(super) async fn serve(port: Option<&Self>) -> ! {
+        let Some(port) = port else { std::future::pending().await };
         let mut buffer = vec![0; 2 * PIECE];
         loop {
             let Ok((length, from)) = port.socket.recv_from(&mut buffer).await else { continue };

@@ -10,11 +10,11 @@
 //! with the short messages in the same frame. A link can reach twice its `entities` quota if remote publishers offer
 //! messages before they are announced.
 
-use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
-use super::keys::{site_of_token, Keys};
+use super::batch::{Batch, Head, Part, assemble, error_reply, unanswerable, without_payload};
+use super::keys::{Keys, site_of_token};
 use super::queue::{Loss, Packet};
 use crate::format::attachment::TOO_LONG;
-use crate::format::frame::{is_address, Frame, Site};
+use crate::format::frame::{Frame, Site, is_address};
 use shoal_bridge_core::options::Quotas;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rule::Direction;
@@ -253,10 +253,10 @@ impl Inspector {
     fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Inspection) -> Option<Admitted> {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = resolve_key(&self.keys, direction, key, out)?;
-        if let Some(filter) = &mut self.filter {
-            if subject_of(&message.body, &key).is_some_and(|subject| !filter(direction, subject)) {
-                return None;
-            }
+        if let Some(filter) = &mut self.filter
+            && subject_of(&message.body, &key).is_some_and(|subject| !filter(direction, subject))
+        {
+            return None;
         }
         match message.body {
             NetworkBody::Declare(_) | NetworkBody::Interest(_) => {
@@ -298,11 +298,11 @@ fn resolve_key<'a>(
     out: &mut Inspection,
 ) -> Option<std::borrow::Cow<'a, str>> {
     let key = keys.resolve(direction, key)?;
-    if direction == Direction::In {
-        if let Err(excess) = keys.check(&key) {
-            out.excesses.push(excess);
-            return None;
-        }
+    if direction == Direction::In
+        && let Err(excess) = keys.check(&key)
+    {
+        out.excesses.push(excess);
+        return None;
     }
     Some(key)
 }

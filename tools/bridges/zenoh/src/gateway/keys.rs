@@ -3,7 +3,7 @@
 //! Zenoh gives each key a 16-bit number on each link, and frees neither before the link ends. So the gateway reconnects
 //! when a link has far more keys than at the end of its startup, when both sides had made their initial declarations.
 
-use crate::format::frame::{is_address, parse_bridge_token, Site};
+use crate::format::frame::{Site, is_address, parse_bridge_token};
 use crate::format::token::is_token;
 use parking_lot::Mutex;
 use shoal_bridge_core::options::Quotas;

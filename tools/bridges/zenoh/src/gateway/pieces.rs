@@ -153,7 +153,7 @@ mod tests {
     use zenoh_buffers::ZBuf;
     use zenoh_protocol::core::Priority;
     use zenoh_protocol::network::{NetworkBody, NetworkMessage, Push};
-    use zenoh_protocol::transport::{frame, TransportBody};
+    use zenoh_protocol::transport::{TransportBody, frame};
     use zenoh_protocol::zenoh::{PushBody, Put};
 
     const MASK: u32 = u32::MAX >> 4;

@@ -32,11 +32,7 @@ pub(super) enum Loss {
 
 impl Loss {
     pub(super) fn of_whole(is_droppable: bool) -> Self {
-        if is_droppable {
-            Self::Allowed
-        } else {
-            Self::Never
-        }
+        if is_droppable { Self::Allowed } else { Self::Never }
     }
 }
 

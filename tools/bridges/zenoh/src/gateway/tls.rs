@@ -13,9 +13,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
-use tokio_rustls::rustls::{self, crypto, version, ConnectionCommon, DigitallySignedStruct, RootCertStore};
+use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use tokio_rustls::rustls::{self, ConnectionCommon, DigitallySignedStruct, RootCertStore, crypto, version};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 /// The contents of the three PEM files.

@@ -12,8 +12,8 @@ use super::peer::Peer;
 use super::tcp::{self, Meter};
 use socket2::SockRef;
 use std::io;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
 /// A link with an alternative is closed when TCP has received no acknowledgement for this time plus two round trips. It

@@ -6,13 +6,13 @@
 use super::executed::{Answer, Executed, Verdict};
 use crate::domain::Arrived;
 use crate::error::Result;
-use crate::format::attachment::{asks_for_result, Attachment, CallHeader, ALREADY_ANSWERED};
+use crate::format::attachment::{ALREADY_ANSWERED, Attachment, CallHeader, asks_for_result};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Serialized;
-use shoal_bridge_core::local::action::{presume_accepted, Recovery};
+use shoal_bridge_core::local::action::{Recovery, presume_accepted};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
-use shoal_bridge_core::time::{timestamp, Time};
+use shoal_bridge_core::time::{Time, timestamp};
 use shoal_rmw::{Context, Gid, Node, Waitable};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

@@ -7,9 +7,9 @@
 //! Zenoh's threads handle the `Entries` and `Alive` frames of known feeds themselves, so no message waits for the
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
 
-use super::watermarks::{stream_id, StreamId, Watermarks};
+use super::watermarks::{StreamId, Watermarks, stream_id};
 use crate::domain::{Proxy, RemovalCause};
-use crate::error::{link, Result};
+use crate::error::{Result, link};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
 use crate::link::outbox::{Outbox, Priorities};
 use crate::routes::entity::Entity;
@@ -18,7 +18,7 @@ use crate::routes::inbox::{Event, Inbox};
 use crate::routes::sites::Sites;
 use parking_lot::Mutex;
 use shoal_bridge_core::files::LeftFile;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::interface::{Lane, Sink, Transmit};
 use shoal_bridge_feed::receiver::FeedReceiver;
@@ -129,10 +129,10 @@ impl FeedReceivers {
     pub(crate) fn remove(&mut self, id: Id, cause: RemovalCause) {
         self.with(id, |Feed { receiver, .. }| {
             let is_broken = cause == RemovalCause::CutOff || (cause == RemovalCause::Left && receiver.has_begun());
-            if let Some(mut proxy) = receiver.end() {
-                if is_broken {
-                    proxy.mark_broken();
-                }
+            if let Some(mut proxy) = receiver.end()
+                && is_broken
+            {
+                proxy.mark_broken();
             }
         });
         self.all.lock().remove(&id);

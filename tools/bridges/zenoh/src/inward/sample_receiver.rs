@@ -9,7 +9,7 @@
 //! subscription neither gets nor counts the missed messages that are still in a latched history.
 
 use super::order::{Next, ReorderBuffer};
-use super::watermarks::{stream_id, StreamId, Watermarks};
+use super::watermarks::{StreamId, Watermarks, stream_id};
 use crate::domain::{Arrived, Proxy};
 use crate::format::attachment::Attachment;
 use crate::format::history;
@@ -23,8 +23,8 @@ use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_core::transit::Transit;
 use shoal_bridge_core::{losses, memory};
 use shoal_bridge_feed::interface::Watermark;
-use shoal_rmw::tools::Relayed;
 use shoal_rmw::Gid;
+use shoal_rmw::tools::Relayed;
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};

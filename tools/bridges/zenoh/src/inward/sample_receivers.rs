@@ -3,7 +3,7 @@
 //! Such publishers send plain Zenoh samples instead of feeds. The receiver passes each sample to its publisher's
 //! `Target`, which has the proxy. A watermark records how far a publisher's messages were published or counted as lost.
 
-use super::sample_receiver::{stream_of, SampleReceiver, Target};
+use super::sample_receiver::{SampleReceiver, Target, stream_of};
 use super::watermarks::StreamId;
 use crate::domain::RemovalCause;
 use crate::link::outbox::Outbox;

@@ -87,7 +87,7 @@ impl Watermarks {
     pub(super) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
         for LeftFile { name, .. } in files.filter(|file| file.kind == KIND) {
             let (bytes, _) = files::read(&self.context, name).unwrap_or_default();
-            for record in bytes.chunks_exact(RECORD) {
+            for record in bytes.as_chunks::<RECORD>().0 {
                 if let [stream, sequence @ 1..=u64::MAX, at, losses] = Vec::from_iter(files::words(record))[..] {
                     let lost_live = losses as u32;
                     let lost_history = (losses >> 32) as u32;

@@ -4,7 +4,7 @@
 //! The query goes to a key in the neighbour's admin space. A bridge replies with its time. `rmw_zenohd` ends the query
 //! without a reply, which also takes one round trip.
 
-use crate::error::{link, Result};
+use crate::error::{Result, link};
 use crate::gateway::links::Links;
 use parking_lot::Mutex;
 use shoal_bridge_core::status::LinkStatus;

@@ -6,10 +6,10 @@
 
 use crate::format::history::{self, Wanted};
 use parking_lot::Mutex;
-use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::time::{Time, now};
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
 use zenoh::key_expr::KeyExpr;
@@ -116,10 +116,10 @@ impl Latched {
 
     /// Announces the number of the last message if that is due, and returns the time at which to call again.
     pub(crate) fn send_heartbeat(&mut self, now: Time, session: &Session) -> Option<Time> {
-        if let Some((_, number)) = self.heartbeat.take_if(|(at, _)| *at <= now) {
-            if let Err(reason) = session.put(&self.history_key, number.to_le_bytes()).wait() {
-                log::warn!("cannot send the last number of {}: {reason}", self.history_key);
-            }
+        if let Some((_, number)) = self.heartbeat.take_if(|(at, _)| *at <= now)
+            && let Err(reason) = session.put(&self.history_key, number.to_le_bytes()).wait()
+        {
+            log::warn!("cannot send the last number of {}: {reason}", self.history_key);
         }
         self.heartbeat.map(|(at, _)| at)
     }

@@ -1,6 +1,6 @@
 //! Opens the Zenoh router behind the gateway, and the sessions through which the bridge uses it.
 
-use crate::error::{link, Result};
+use crate::error::{Result, link};
 use crate::gateway::sockets::LocalEndpoints;
 use serde_json::json;
 use shoal_bridge_core::options::LinkOptions;

@@ -12,16 +12,16 @@ use crate::format::token::{self, Token};
 use crate::link::outbox::priorities;
 use crate::routes::exports::Exports;
 use shoal_bridge_core::local::cursor::Limits;
-use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending, BACKLOG_WARNING};
+use shoal_bridge_core::local::outbound::{BACKLOG_WARNING, LocalPublisher, Relays, Sending};
 use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Congestion, Policy};
-use shoal_bridge_core::time::{now, span, Time};
+use shoal_bridge_core::time::{Time, now, span};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::interface::{Step, TooLong};
 use shoal_bridge_feed::path::Path;
 use shoal_bridge_feed::sender::{FeedSender, UdpFallback};
-use shoal_rmw::tools::{is_lossless, kept, Relay};
+use shoal_rmw::tools::{Relay, is_lossless, kept};
 use shoal_rmw::{Context, History, KeyFields, Qos, Reliability};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -33,8 +33,7 @@ const REOFFER_INTERVAL: Duration = Duration::from_secs(10);
 /// A reliable message that is younger than this is sent even beyond the depth, so an idle link loses no burst.
 const BURST: Duration = Duration::from_millis(20);
 
-const SHARED_QUEUE: &str =
-    "old messages cross for a subscription with a deep queue, such as a recorder, and the other \
+const SHARED_QUEUE: &str = "old messages cross for a subscription with a deep queue, such as a recorder, and the other \
                             subscriptions of its computer get them too. Set max-age if they are commands";
 
 /// One topic at one site.

@@ -2,13 +2,13 @@
 
 use super::attempts::QueryNumber;
 use crate::domain::Arrived;
-use crate::format::attachment::{asks_for_result, CallHeader, ALREADY_ANSWERED, LONGEST_CALL, TOO_LONG};
+use crate::format::attachment::{ALREADY_ANSWERED, CallHeader, LONGEST_CALL, TOO_LONG, asks_for_result};
 use crate::format::names::parse_data_key;
 use crate::link::session::Callers;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::local::recorded;
 use shoal_bridge_core::local::services::{Call, CallId};
-use shoal_rmw::action_names::{key_has_part, CANCEL_GOAL};
+use shoal_rmw::action_names::{CANCEL_GOAL, key_has_part};
 use shoal_rmw::{ErrorKind, Service};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};

@@ -12,7 +12,7 @@ use crate::routes::exports::Exports;
 use shoal_bridge_core::local::outbound::{Outbound, Sending};
 use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::policy::{Budget, Policy};
-use shoal_bridge_core::time::{least, now, Time};
+use shoal_bridge_core::time::{Time, least, now};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::path::Path;
 use shoal_bridge_feed::sender::UdpFallback;

@@ -4,27 +4,27 @@
 //! `Stream` gives access to the publisher's messages, and `Cursor` is the position in them. A remote subscription gets
 //! the history of a latched publisher by a Zenoh query, which `Latched` answers. All later messages are *live*.
 
-use crate::error::{link, Result};
+use crate::error::{Result, link};
 use crate::format::attachment::Attachment;
 use crate::link::latched::{Latched, Message};
-use crate::link::outbox::{priorities, Outbox, Priorities};
+use crate::link::outbox::{Outbox, Priorities, priorities};
 use crate::routes::exports::ExportedPublisher;
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
-use shoal_bridge_core::local::outbound::{Relays, NOTABLE_WAIT};
+use shoal_bridge_core::local::outbound::{NOTABLE_WAIT, Relays};
 use shoal_bridge_core::local::stream::Stream;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
-use shoal_bridge_core::time::{least, now, span, Time};
+use shoal_bridge_core::time::{Time, least, now, span};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_feed::frame::Id;
 use shoal_bridge_feed::interface::MAX_SHORT_BYTES;
 use shoal_bridge_feed::path::Path;
 use std::time::Duration;
+use zenoh::Wait;
 use zenoh::bytes::ZBytes;
 use zenoh::key_expr::KeyExpr;
 use zenoh::qos::{CongestionControl, Priority};
 use zenoh::sample::{Locality, SourceInfo};
-use zenoh::Wait;
 
 /// Live messages wait at most this long for the remote subscriptions to request the history.
 const HISTORY_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);

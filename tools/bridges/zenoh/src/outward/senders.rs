@@ -11,7 +11,7 @@ use crate::routes::exports::Exports;
 use crate::routes::sites::Sites;
 use shoal_bridge_core::files;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
-use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::time::{Time, least};
 use shoal_bridge_core::traffic::Counters;
 use shoal_bridge_feed::sender::UdpFallback;
 use shoal_rmw::tools::Relay;

@@ -12,7 +12,7 @@ use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::View;
 use shoal_bridge_feed::interface::LocalSubscription;
 use shoal_rmw::tools::Demand;
-use shoal_rmw::{qos_compatible, Detail, Gid, Kind, PolicyKind, Qos, TypeHash};
+use shoal_rmw::{Detail, Gid, Kind, PolicyKind, Qos, TypeHash, qos_compatible};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use zenoh::liveliness::LivelinessToken;

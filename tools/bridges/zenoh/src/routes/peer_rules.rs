@@ -11,7 +11,7 @@ use crate::gateway::links::{Links, Refusals};
 use crate::gateway::sockets::Filters;
 use shoal_bridge_core::rule::Direction;
 use shoal_bridge_core::rules::{Crossing, Peer, Refusal};
-use shoal_bridge_core::view::{full_name, View};
+use shoal_bridge_core::view::{View, full_name};
 use shoal_rmw::Kind;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -119,8 +119,8 @@ impl PeerRules {
 mod tests {
     use super::*;
     use crate::format::frame::Offer;
-    use shoal_bridge_core::rules::Rules;
     use Direction::{In, Out};
+    use shoal_bridge_core::rules::Rules;
 
     fn viewer() -> Filter {
         let allow = ["/**,peer=operator", "/map,direction=out"].map(|rule| rule.parse().expect("a rule")).into();

@@ -5,7 +5,7 @@ use crate::format::frame::Site;
 use crate::format::names::data_key;
 use crate::format::token::{EndpointToken, NodeToken, Token};
 use shoal_bridge_core::rules::Refusal;
-use shoal_bridge_core::view::{full_name, View};
+use shoal_bridge_core::view::{View, full_name};
 use shoal_rmw::tools::remote_identity;
 use shoal_rmw::{Detail, Kind};
 

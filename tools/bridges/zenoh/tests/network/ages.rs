@@ -1,16 +1,16 @@
 //! `max-age` and lifespans also hold for first messages, and for messages that a bridge keeps.
 
-use crate::common::queues::{claim, queue, worker, LONG};
+use crate::common::queues::{LONG, claim, queue, worker};
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Computer};
+use crate::pair::{Computer, pair, until_matched, until_taken};
 use crate::peer::Peer;
 use crate::running::{endpoint, until};
 use shoal_bridge::format::frame::bridge_token;
 use shoal_bridge_core::time::wall;
-use shoal_rmw::{graph, Kind, Publisher, Qos};
+use shoal_rmw::{Kind, Publisher, Qos, graph};
 use shoal_test_support::patience;
-use zenoh::query::ConsolidationMode;
 use zenoh::Wait;
+use zenoh::query::ConsolidationMode;
 
 const SECOND: i64 = 1_000_000_000;
 

@@ -2,7 +2,7 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Pair};
+use crate::pair::{Pair, pair, until_matched, until_taken};
 use crate::running::until;
 use shoal_rmw::{JournalOptions, Publisher, Qos, Reliability};
 use shoal_test_support::TempDir;

@@ -79,7 +79,7 @@ impl Cable {
             let (mut buffer, mut near) = ([0; 2000], far);
             while !shared.is_dropped.load(SeqCst) {
                 let Ok((length, from)) = socket.recv_from(&mut buffer) else { continue };
-                if shared.datagrams_to_lose.fetch_update(SeqCst, SeqCst, |count| count.checked_sub(1)).is_ok() {
+                if shared.datagrams_to_lose.try_update(SeqCst, SeqCst, |count| count.checked_sub(1)).is_ok() {
                     continue;
                 }
                 near = if from == far { near } else { from };

@@ -2,7 +2,7 @@
 
 use crate::common::services::{echo, request, response};
 use crate::common::*;
-use crate::pair::{pair, until_taken, Computer, Pair};
+use crate::pair::{Computer, Pair, pair, until_taken};
 use crate::running::until;
 use shoal_rmw::{Client, Service, ServiceInfo};
 use std::sync::Arc;

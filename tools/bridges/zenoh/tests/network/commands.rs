@@ -3,9 +3,9 @@
 use crate::cable::Cable;
 use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Computer, Pair};
+use crate::pair::{Computer, Pair, pair, until_matched, until_taken};
 use crate::running::{endpoint, until};
-use shoal_rmw::{wait, EventKind, Liveliness, Publisher, Qos, Reliability, Status, Subscription, Waitable};
+use shoal_rmw::{EventKind, Liveliness, Publisher, Qos, Reliability, Status, Subscription, Waitable, wait};
 use std::time::Duration;
 
 const SECOND: i64 = 1_000_000_000;

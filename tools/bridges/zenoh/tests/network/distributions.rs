@@ -2,12 +2,12 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
-use crate::pair::{until_matched, until_taken, Computer};
+use crate::pair::{Computer, until_matched, until_taken};
 use crate::peer::Peer;
 use crate::running::{endpoint, until};
 use crate::scene::scene;
 use shoal_bridge::format::attachment::Attachment;
-use shoal_rmw::{graph, Kind, Qos, Reliability, TypeHash};
+use shoal_rmw::{Kind, Qos, Reliability, TypeHash, graph};
 use zenoh::Wait;
 
 #[test]

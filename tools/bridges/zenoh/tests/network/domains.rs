@@ -3,7 +3,7 @@
 use crate::common::services::{echo, response};
 use crate::common::*;
 use crate::pair::until_taken;
-use crate::running::{endpoint, until, Running};
+use crate::running::{Running, endpoint, until};
 
 #[test]
 fn two_domains_share_topics_latched_messages_and_services() {

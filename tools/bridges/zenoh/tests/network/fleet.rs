@@ -3,7 +3,7 @@
 use crate::cable::Cable;
 use crate::common::services::{echo, response};
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Computer};
+use crate::pair::{Computer, pair, until_matched, until_taken};
 use crate::peer::Peer;
 use crate::running::{endpoint, until};
 use shoal_rmw::Kind;

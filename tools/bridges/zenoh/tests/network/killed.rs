@@ -1,11 +1,11 @@
 //! The program `shoal-bridge`: killed and started again, and its status.
 
 use crate::common::*;
-use crate::pair::{pair, until_taken, Computer};
+use crate::pair::{Computer, pair, until_taken};
 use crate::peer::{Peer, Talker};
-use crate::program::{program, Process};
+use crate::program::{Process, program};
 use crate::running::{endpoint, until};
-use shoal_rmw::{graph, EventKind, Kind, Qos, Subscription};
+use shoal_rmw::{EventKind, Kind, Qos, Subscription, graph};
 use std::process::Output;
 use zenoh::Wait;
 

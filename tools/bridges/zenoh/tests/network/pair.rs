@@ -4,9 +4,9 @@ use crate::cable::Cable;
 use crate::common::{context, domain, node, publisher, subscription, take_all};
 use crate::program::Process;
 use crate::running::{endpoint, until};
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use shoal_bridge::{status, Status, Traffic};
+use shoal_bridge::{Status, Traffic, status};
 use shoal_rmw::{Node, Outcome, Publisher, Qos, Subscription};
 use std::sync::Arc;
 

@@ -1,10 +1,10 @@
 //! What one peer may use.
 
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Computer};
+use crate::pair::{Computer, pair, until_matched, until_taken};
 use crate::peer::Peer;
 use crate::running::{endpoint, until};
-use shoal_rmw::{graph, EventKind, Kind, Subscription};
+use shoal_rmw::{EventKind, Kind, Subscription, graph};
 use zenoh::Wait;
 
 /// Waits until the status counts so many refusals for a quota, and checks that the log has it once.

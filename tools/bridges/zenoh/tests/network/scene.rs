@@ -2,7 +2,7 @@
 
 use crate::common::{context, domain};
 use crate::peer::Peer;
-use crate::running::{endpoint, Running};
+use crate::running::{Running, endpoint};
 use shoal_rmw::Context;
 use std::sync::Arc;
 

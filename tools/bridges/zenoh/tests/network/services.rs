@@ -3,7 +3,7 @@
 use crate::common::services::{echo, request, response};
 use crate::common::*;
 use crate::pair::pair;
-use crate::running::{until, Running};
+use crate::running::{Running, until};
 use crate::scene::scene;
 use shoal_rmw::Client;
 

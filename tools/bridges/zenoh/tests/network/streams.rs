@@ -1,6 +1,6 @@
 //! The wait contract between two computers: each outcome means what it means in memory.
 
-use crate::common::queues::{acknowledge, claim, keep_all, queue, worker, Other, LONG};
+use crate::common::queues::{LONG, Other, acknowledge, claim, keep_all, queue, worker};
 use crate::common::*;
 use crate::pair::{pair, until_event, until_matched, until_taken};
 use crate::running::until;

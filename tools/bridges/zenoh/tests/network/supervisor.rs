@@ -1,12 +1,12 @@
 //! A bridge that crashes or hangs is replaced, and one that cannot listen yet keeps trying.
 
 use crate::common::*;
-use crate::pair::{pair, until_taken, Computer};
-use crate::program::{program, Process};
+use crate::pair::{Computer, pair, until_taken};
+use crate::program::{Process, program};
 use crate::running::{endpoint, until};
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use shoal_test_support::{through, TempDir};
+use shoal_test_support::{TempDir, through};
 
 fn worker(computer: &Computer) -> Pid {
     Pid::from_raw(computer.status().worker_pid.cast_signed())

@@ -1,9 +1,9 @@
 //! With TLS, a bridge meets only those whose certificates its authority has signed, and rules may name a certificate.
 
 use crate::common::*;
-use crate::pair::{until_matched, until_taken, Computer};
+use crate::pair::{Computer, until_matched, until_taken};
 use crate::running::{endpoint, until};
-use shoal_rmw::{graph, Kind};
+use shoal_rmw::{Kind, graph};
 use shoal_test_support::TempDir;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -37,8 +37,7 @@ impl Fleet {
 
     /// `openssl req` counts in days, so a certificate that expires in some seconds needs `openssl ca`.
     fn certify_briefly(&self, name: &str, seconds: u32) {
-        let config =
-            "[ca]\ndefault_ca=c\n[c]\ndatabase=db\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=default\npolicy=p\n\
+        let config = "[ca]\ndefault_ca=c\n[c]\ndatabase=db\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=default\npolicy=p\n\
                       x509_extensions=x\n[p]\ncommonName=supplied\n[x]\nbasicConstraints=CA:FALSE\n";
         std::fs::write(self.folder.join("ca.cnf"), config).expect("a file");
         self.run(&format!(

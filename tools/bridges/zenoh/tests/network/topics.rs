@@ -3,9 +3,9 @@
 use crate::common::*;
 use crate::pair::{until_matched, until_taken};
 use crate::peer::Listener;
-use crate::running::{until, until_or, Running};
+use crate::running::{Running, until, until_or};
 use crate::scene::scene;
-use shoal_rmw::{graph, Kind};
+use shoal_rmw::{Kind, graph};
 
 fn until_heard(listener: &Listener, count: usize) -> Vec<Vec<u8>> {
     let look = || Some(listener.bodies()).filter(|bodies| bodies.len() >= count);

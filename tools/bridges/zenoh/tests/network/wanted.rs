@@ -1,11 +1,11 @@
 //! Only what is wanted crosses: by readers, filters, rules and limits.
 
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Computer};
+use crate::pair::{Computer, pair, until_matched, until_taken};
 use crate::program::Process;
 use crate::running::until;
 use shoal_rmw::filter::{Element, Member, Portable, SampleFilter};
-use shoal_rmw::{graph, EventKind, Incoming, Kind, Node, Outcome, Qos, Reliability, Subscription, SubscriptionOptions};
+use shoal_rmw::{EventKind, Incoming, Kind, Node, Outcome, Qos, Reliability, Subscription, SubscriptionOptions, graph};
 use shoal_test_support::patience;
 use std::sync::Arc;
 

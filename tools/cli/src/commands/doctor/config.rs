@@ -1,13 +1,13 @@
 //! Checks what this shell's `SHOAL_CONFIG` asks for: QoS overrides, and the folders in which journaled topics are kept.
 
 use crate::diagnosis::cause::mismatch::obeys_overrides;
-use crate::diagnosis::finding::{note, ok, wrong, Cause, Finding};
+use crate::diagnosis::finding::{Cause, Finding, note, ok, wrong};
 use crate::diagnosis::observe::{Domain, Endpoint};
 use crate::format::{bytes, count, distinct, list};
 use nix::unistd::AccessFlags;
 use shoal_registry::Kind;
-use shoal_rmw::tools::QosOverride;
 use shoal_rmw::JournalOptions;
+use shoal_rmw::tools::QosOverride;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

@@ -2,19 +2,19 @@
 //! they are connected to other computers.
 
 use crate::commands::clean::names;
-use crate::diagnosis::cause::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
+use crate::diagnosis::cause::absent::{HOW_TO_SHARE_DOMAIN, other_shm};
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::version::{older, releases, unreadable};
 use crate::diagnosis::cause::{duplicates, ended, isolation, network, node_state, removed, replay};
 use crate::diagnosis::copies;
-use crate::diagnosis::finding::{note, ok, remark, wrong, Cause, Finding, Level};
+use crate::diagnosis::finding::{Cause, Finding, Level, note, ok, remark, wrong};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
 use shoal_registry::{AbandonedDomain, ContextLife, Kind, ObserveError};
-use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::DomainLocation;
+use shoal_rmw::tools::neighbours::{Neighbour, NodeOwner, neighbours};
 
 pub fn examine(location: &DomainLocation, host: &Host, selected: &str) -> Vec<Finding> {
     let mut findings = removed::all(location, host, selected);

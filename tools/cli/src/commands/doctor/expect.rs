@@ -4,7 +4,7 @@
 //! none. That takes a full measurement, which is a series of polls that covers the window for rates.
 
 use super::report;
-use crate::diagnosis::finding::{ok, Cause, Finding};
+use crate::diagnosis::finding::{Cause, Finding, ok};
 use crate::diagnosis::observe;
 use crate::expectations::check::{self, Subject, Violations};
 use crate::expectations::faults::faults;
@@ -20,8 +20,8 @@ use shoal_client::ending_signals;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 const DIAGNOSTICS_PERIOD: Duration = Duration::from_secs(1);
@@ -172,17 +172,18 @@ fn watch(checker: &mut Checker<'_>, has_passed: bool, options: &ExpectOptions, i
             if has_changed {
                 print_change(checker, previous.as_ref().unwrap_or(&Violations::new()), &found, is_json)?;
             }
-            if let Some(diagnostics) = &diagnostics {
-                if has_changed || is_due(published_at, DIAGNOSTICS_PERIOD) {
-                    diagnostics.publish(checker.expectations, &found)?;
-                    published_at = Some(Instant::now());
-                }
+            if let Some(diagnostics) = &diagnostics
+                && (has_changed || is_due(published_at, DIAGNOSTICS_PERIOD))
+            {
+                diagnostics.publish(checker.expectations, &found)?;
+                published_at = Some(Instant::now());
             }
-            if let Some((node, recorder)) = node.as_ref().zip(options.save_black_box.as_deref()) {
-                if found.keys().any(is_new) && is_due(saved_at, MIN_SAVE_INTERVAL) {
-                    saved_at = Some(Instant::now());
-                    scope.spawn(move || save(node, recorder));
-                }
+            if let Some((node, recorder)) = node.as_ref().zip(options.save_black_box.as_deref())
+                && found.keys().any(is_new)
+                && is_due(saved_at, MIN_SAVE_INTERVAL)
+            {
+                saved_at = Some(Instant::now());
+                scope.spawn(move || save(node, recorder));
             }
             if options.exit_on_violation && !found.is_empty() {
                 return Err(Problem::ProblemsFound(count(found.len(), "problem")));
@@ -205,7 +206,7 @@ fn print_change(checker: &Checker<'_>, before: &Violations, found: &Violations, 
         writeln!(out, "{}", plain_json(&checker.findings(found).iter().map(Finding::json).collect()))?;
         return Ok(());
     }
-    let time = jiff::Zoned::now().strftime("%H:%M:%S%.3f").to_string();
+    let time = jiff::ZonedDateTime::now().strftime("%H:%M:%S%.3f").to_string();
     for (_, finding) in found.iter().filter(|(subject, _)| !before.contains_key(*subject)) {
         writeln!(out, "{time} wrong  {}", plain(&finding.what))?;
     }

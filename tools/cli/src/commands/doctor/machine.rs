@@ -1,7 +1,7 @@
 //! Checks the machine: the file system of the domains, its size, the memory limit, logind, containers.
 
-use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
-use crate::diagnosis::space::{room, Space};
+use crate::diagnosis::finding::{Finding, Level, note, ok, wrong};
+use crate::diagnosis::space::{Space, room};
 use crate::format::bytes;
 use crate::machine::{self, logind, memory};
 use nix::unistd::AccessFlags;

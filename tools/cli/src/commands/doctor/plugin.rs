@@ -1,8 +1,8 @@
 //! Checks the plugin that ROS programs load when they are started from this shell, and what the ros2 daemon sees.
 
 use crate::diagnosis::cause::isolation::has_nodes;
-use crate::diagnosis::finding::{note, ok, wrong, Cause, Finding};
-use crate::diagnosis::observe::{is_ros2_daemon, Host, Process};
+use crate::diagnosis::finding::{Cause, Finding, note, ok, wrong};
+use crate::diagnosis::observe::{Host, Process, is_ros2_daemon};
 use shoal_registry::layout_version;
 use shoal_rmw::Label;
 use std::path::{Path, PathBuf};

@@ -14,11 +14,11 @@ mod tests;
 
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{Domain, Host};
-use crate::diagnosis::traffic::{json, Traffic};
+use crate::diagnosis::traffic::{Traffic, json};
 use crate::problem::Problem;
 use crate::{place, seconds, selection};
 use picture::Picture;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_registry::{Kind, ObserveError};
 use shoal_rmw::action_names::is_of_action;
 use std::io::Write;

@@ -5,7 +5,7 @@
 //! of a sheet use, such as /tf, gets a reference next to each node, because lines to all those nodes would hide the
 //! other lines.
 
-use super::layout::{ideal_columns, Arrow, Shape, Side, Sketch, Style};
+use super::layout::{Arrow, Shape, Side, Sketch, Style, ideal_columns};
 use super::picture::{Edge, Picture, Vertex};
 use crate::format::{fit, natural_order};
 use std::collections::{BTreeMap, HashMap};
@@ -122,10 +122,10 @@ fn split_long_chain(picture: &Picture, group: Group) -> Vec<Group> {
     }
     let mut parts: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for (item, column) in whole.items.iter().zip(&columns) {
-        if let Item::Vertex(vertex) = item {
-            if matches!(picture.vertices[*vertex], Vertex::Node(_)) {
-                parts.entry(column / (2 * ideal_columns)).or_default().push(*vertex);
-            }
+        if let Item::Vertex(vertex) = item
+            && matches!(picture.vertices[*vertex], Vertex::Node(_))
+        {
+            parts.entry(column / (2 * ideal_columns)).or_default().push(*vertex);
         }
     }
     let count = parts.len();

@@ -4,7 +4,7 @@
 use super::layout::{Layout, Point, Rect, Route};
 use super::pack::pack;
 use super::picture::{Edge, Picture, Vertex};
-use super::sheets::{divide, Item, Sheet, SheetArrow};
+use super::sheets::{Item, Sheet, SheetArrow, divide};
 use crate::diagnosis::traffic::Traffic;
 use crate::format::{count, fit, plain};
 use std::fmt::{Display, Formatter, Write};

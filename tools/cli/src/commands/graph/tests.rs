@@ -3,7 +3,7 @@
 use super::picture::{Edge, Picture, Vertex};
 use super::svg::draw;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
-use shoal_test_support::{sized, Rng};
+use shoal_test_support::{Rng, sized};
 
 /// A picture of one or more robots with this many nodes in total, and random connections.
 fn robots(nodes: usize, seed: u64) -> Picture {

@@ -11,14 +11,14 @@ use crate::format::plain_json;
 use crate::problem::Problem;
 use crate::{place, ros2_compat};
 use nix::sys::signal::{SigSet, Signal};
-use nix::sys::termios::{tcgetattr, tcsetattr, LocalFlags, SetArg, Termios};
+use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 use nix::unistd::{getpgrp, read, tcgetpgrp};
 use output::Reporter;
 use shoal_bags::{PlayControl, PlayEnd, PlayEvent, PlayReport, Player, Undelivered};
 use shoal_client::ending_signals;
 use signal_hook::consts::{SIGCONT, SIGUSR2};
 use signal_hook::iterator::Signals;
-use std::io::{stdin, IsTerminal, Write};
+use std::io::{IsTerminal, Write, stdin};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 

@@ -2,10 +2,10 @@
 //! explanation. [`Options::resolve`] converts the arguments to the player's options.
 
 use crate::problem::Problem;
-use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
+use crate::ros2_compat::{CompatArgs, CompatOption, CompatTable, LogLevel, StorageId, no_effect};
 use crate::seconds::{self, from_zero};
 use clap::ValueEnum;
-use shoal_bags::{full_topic, ClockOptions, Names, PlayOptions, Remap, Selection, Wanted};
+use shoal_bags::{ClockOptions, Names, PlayOptions, Remap, Selection, Wanted, full_topic};
 use shoal_client::StepOptions;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;

@@ -2,7 +2,7 @@
 
 use crate::format::count;
 use crate::status_line::StatusLine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_bags::{PlayEnd, PlayEvent, PlayProgress, PlayReport, Undelivered};
 use shoal_shm::arena::MAX_IDLE_BYTES;
 use std::time::Duration;

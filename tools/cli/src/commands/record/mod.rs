@@ -19,7 +19,7 @@ use shoal_client::ending_signals;
 use shoal_rmw::Outcome;
 use signal_hook::consts::{SIGURG, SIGUSR1, SIGUSR2};
 use signal_hook::iterator::Signals;
-use std::io::{stderr, stdin, stdout, Write};
+use std::io::{Write, stderr, stdin, stdout};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -168,16 +168,16 @@ impl Commands {
             ("resume", _) => self.control.resume(),
             ("snapshot", true) => self.control.confirmed_snapshot().map_err(|error| error.to_string())?,
             ("snapshot", false) => {
-                return Err("this recorder keeps no snapshot; start it with --snapshot SECONDS".into())
+                return Err("this recorder keeps no snapshot; start it with --snapshot SECONDS".into());
             }
             ("split", false) => self.control.split(),
             ("split", true) => {
-                return Err("with --snapshot or --black-box there is no file to split; ask for a snapshot".into())
+                return Err("with --snapshot or --black-box there is no file to split; ask for a snapshot".into());
             }
             _ => {
                 return Err(format!(
                     "'{line}' is no command; say: flush SECONDS, pause, resume, snapshot, split or join"
-                ))
+                ));
             }
         }
         self.control.confirm().map(|()| Outcome::Ready).map_err(|error| error.to_string())

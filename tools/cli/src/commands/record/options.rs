@@ -3,11 +3,11 @@
 
 use crate::frames;
 use crate::problem::Problem;
-use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
+use crate::ros2_compat::{CompatArgs, CompatOption, CompatTable, LogLevel, StorageId, no_effect};
 use crate::seconds::{self, seconds};
 use clap::ArgMatches;
 use shoal_bags::{
-    full_topic, BlackBoxOptions, Compression, Names, RecordOptions, Selection, Snapshots, Wanted, MIN_BLACK_BOX_SIZE,
+    BlackBoxOptions, Compression, MIN_BLACK_BOX_SIZE, Names, RecordOptions, Selection, Snapshots, Wanted, full_topic,
 };
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -221,7 +221,7 @@ impl Options {
         match &self.output {
             Some(folder) => folder.clone(),
             None if is_black_box => BLACK_BOX_FOLDER.into(),
-            None => jiff::Zoned::now().strftime("rosbag2_%Y_%m_%d-%H_%M_%S").to_string().into(),
+            None => jiff::ZonedDateTime::now().strftime("rosbag2_%Y_%m_%d-%H_%M_%S").to_string().into(),
         }
     }
 
@@ -503,11 +503,7 @@ fn bytes(text: &str) -> Result<u64, String> {
 
 /// A limit as `ros2 bag` takes it: 0 stands for none.
 fn size_limit(text: &str) -> Result<u64, String> {
-    if text == "0" {
-        Ok(0)
-    } else {
-        bytes(text)
-    }
+    if text == "0" { Ok(0) } else { bytes(text) }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::format::{bytes, count};
 use crate::status_line::StatusLine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_bags::{End, Event, Progress, Report};
 
 /// Prints the recorder's events. If the terminal is gone, recording continues.

@@ -12,14 +12,14 @@ mod view;
 
 use crate::diagnosis::answer::Subject;
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::traffic::{json, Traffic};
+use crate::diagnosis::traffic::{Traffic, json};
 use crate::format::plain_json;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds;
 use crate::waiting::Awaited;
 use meter::{Meter, Reading};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_bags::full_topic;
 use std::io::{IsTerminal, Write};
 use std::time::Duration;

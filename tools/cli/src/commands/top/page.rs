@@ -1,12 +1,12 @@
 //! Builds the lines of `top`: a summary, the problems, the table and, in a terminal, the key help.
 
 use super::meter::Growth;
-use super::rows::{rows, Rows};
+use super::rows::{Rows, rows};
 use super::screen::{Line, Tone};
 use super::view::{Table, View};
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::SimTime;
-use crate::diagnosis::traffic::{bridges, Traffic};
+use crate::diagnosis::traffic::{Traffic, bridges};
 use crate::format::{bytes, count, fit, folded, rate, width_of};
 use std::collections::HashMap;
 

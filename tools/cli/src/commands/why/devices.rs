@@ -4,8 +4,8 @@
 use crate::diagnosis::cause::topic::Topic;
 use crate::diagnosis::observe::Endpoint;
 use crate::format::plain;
-use serde_json::{json, Value};
-use shoal_message::devices::{decode, PublisherNote, SubscriptionNote};
+use serde_json::{Value, json};
+use shoal_message::devices::{PublisherNote, SubscriptionNote, decode};
 use shoal_registry::Kind;
 use shoal_rmw::read_endpoint_note;
 

@@ -11,7 +11,7 @@ use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::observe::Endpoint;
 use crate::format::{bytes, count, distinct, history, latency, list, number, owner_name, rate, span};
 use crate::json;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_registry::{Durability, Kind, LossCause, Qos, Reliability};
 
 /// A paragraph for each endpoint, and one about the domain. All sentences but the first of a paragraph are indented.

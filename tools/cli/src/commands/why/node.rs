@@ -6,7 +6,7 @@ use crate::diagnosis::answer::Question;
 use crate::diagnosis::cause::mismatch::is_match;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::names::is_builtin;
-use crate::diagnosis::observe::{full_name, Endpoint};
+use crate::diagnosis::observe::{Endpoint, full_name};
 use crate::format::{distinct, latency, list, rate};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{self, SEND_GOAL};

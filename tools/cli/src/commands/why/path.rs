@@ -3,8 +3,8 @@
 
 use crate::diagnosis::latency::Hop;
 use crate::format::Side::{Left, Right};
-use crate::format::{latency, wrapped, Table};
-use serde_json::{json, Value};
+use crate::format::{Table, latency, wrapped};
+use serde_json::{Value, json};
 
 const NOT_IN_CALLBACK: &str = "* Since the newest take. The output was not seen to come from that callback.";
 

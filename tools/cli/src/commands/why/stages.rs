@@ -8,7 +8,7 @@ use crate::diagnosis::stages::{Call, Pairing};
 use crate::diagnosis::timing::{Durations, Load};
 use crate::diagnosis::traffic::json::durations;
 use crate::format::{count, distinct, latency, list, number, rate, span, wrapped};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_registry::Kind;
 
 /// The maximum number of endpoints that are described on each side of a topic.

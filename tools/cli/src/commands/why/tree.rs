@@ -2,7 +2,7 @@
 
 use crate::diagnosis::tf_tree::{Edge, Rejected, Tree};
 use crate::format::{distinct, list, plain, rate, span, wrapped};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Deeper frames are not indented further.

@@ -15,14 +15,14 @@ use super::cause::bridge::{obstacles, quotas, reported_problems};
 use super::cause::survey::{domain_findings, has_evidence, topic_findings};
 use super::cause::topic::{Topic, TopicKind};
 use super::cause::{action, duplicates, ended, isolation, network, node_state, upstream};
-use super::finding::{joined, remark, sort_by_verdict, Cause, Finding, Level, Verdict};
+use super::finding::{Cause, Finding, Level, Verdict, joined, remark, sort_by_verdict};
 use super::latency::paths;
 use super::observe::Endpoint;
 use super::role::Role;
 use super::space::full;
 use super::stages::LATE;
 use crate::format::{count, distinct, latency, list, plural_noun, rate, span};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_rmw::tools::DomainLocation;
 
 pub struct Answer {
@@ -332,11 +332,7 @@ fn success_text(topic: &Topic<'_>) -> String {
 }
 
 fn verb_for(nodes: usize) -> &'static str {
-    if nodes == 1 {
-        "publishes"
-    } else {
-        "publish"
-    }
+    if nodes == 1 { "publishes" } else { "publish" }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The arguments of `why`, resolved to a domain and to the full names of a topic and a node.
 
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::observe::{full_name, Domain, Host};
+use crate::diagnosis::observe::{Domain, Host, full_name};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{self, SEND_GOAL};
 
@@ -98,11 +98,7 @@ fn used_name(domain: &Domain, name: &str) -> String {
     let name = absolute(name);
     let is_tf = name.ends_with("/tf");
     let other = if is_tf { format!("{name}_static") } else { action_names::join(&name, SEND_GOAL) };
-    if !is_used(domain, &name) && is_used(domain, &other) {
-        other
-    } else {
-        name
-    }
+    if !is_used(domain, &name) && is_used(domain, &other) { other } else { name }
 }
 
 fn is_used(domain: &Domain, name: &str) -> bool {

@@ -7,8 +7,8 @@
 use crate::diagnosis::cause::busy::{blame, starvation};
 use crate::diagnosis::cause::clock::MAX_CLOCK_OFFSET;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::finding::{note, remark, Cause, Finding, Verdict};
-use crate::diagnosis::latency::{paths, Hop};
+use crate::diagnosis::finding::{Cause, Finding, Verdict, note, remark};
+use crate::diagnosis::latency::{Hop, paths};
 use crate::diagnosis::observe::{Endpoint, Stamp, TF_LISTENER, TF_TYPE};
 use crate::diagnosis::stages::{LAG, LATE, STALE};
 use crate::format::{distinct, latency, list, span};

@@ -1,14 +1,14 @@
 //! Findings for a name that no endpoint has, or that the given node does not use.
 
 use super::question::{Question, Subject};
-use crate::diagnosis::cause::absent::{MissingPeer, HOW_TO_SHARE_DOMAIN};
+use crate::diagnosis::cause::absent::{HOW_TO_SHARE_DOMAIN, MissingPeer};
 use crate::diagnosis::cause::ended::Ended;
 use crate::diagnosis::cause::isolation::{has_nodes, hidden_users};
 use crate::diagnosis::cause::similar_names::{closest, similarity};
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::version::unreadable;
-use crate::diagnosis::finding::{wrong, Cause, Finding, Verdict};
-use crate::diagnosis::observe::{full_name, Domain, Endpoint};
+use crate::diagnosis::finding::{Cause, Finding, Verdict, wrong};
+use crate::diagnosis::observe::{Domain, Endpoint, full_name};
 use crate::format::owner_name;
 use shoal_registry::{Detail, Kind};
 

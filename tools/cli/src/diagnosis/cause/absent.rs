@@ -4,10 +4,10 @@
 //! A node's [`Role`] is that of a robot's node, a viewer such as RViz, or a tool such as a recorder. A [`Verdict`]
 //! answers whether messages arrive. A `remark` is a finding without advice, and a `note` is one with advice.
 
-use super::ended::Ended;
-use super::similar_names::{are_siblings, closest, Similarity};
 use super::Cause;
-use crate::diagnosis::finding::{guess, note, remark, Finding, Verdict};
+use super::ended::Ended;
+use super::similar_names::{Similarity, are_siblings, closest};
+use crate::diagnosis::finding::{Finding, Verdict, guess, note, remark};
 use crate::diagnosis::observe::{Domain, Endpoint, Host, STREAM_MESSAGES};
 use crate::diagnosis::role::Role;
 use crate::format::{distinct, list, owner_name};

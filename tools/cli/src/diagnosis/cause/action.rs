@@ -3,10 +3,10 @@
 
 use super::survey::topic_findings;
 use super::topic::{Topic, TopicKind};
-use super::{calls, Cause};
-use crate::diagnosis::finding::{remark, wrong, Finding};
-use crate::diagnosis::observe::{read_time, Endpoint};
-use crate::diagnosis::stages::{is_stuck, Call, CallState};
+use super::{Cause, calls};
+use crate::diagnosis::finding::{Finding, remark, wrong};
+use crate::diagnosis::observe::{Endpoint, read_time};
+use crate::diagnosis::stages::{Call, CallState, is_stuck};
 use crate::format::{distinct, list, span};
 use shoal_message::{ByteOrder, CdrCursor, Scalar};
 use shoal_registry::Kind;

@@ -1,9 +1,9 @@
 //! Findings for a bridge that hides a topic or service from other computers, by a rule or by its namespace, that drops
 //! messages because of a quota, or that reports a loss or another problem.
 
-use super::topic::Topic;
 use super::Cause;
-use crate::diagnosis::finding::{note, remark, wrong, Finding, Verdict};
+use super::topic::Topic;
+use crate::diagnosis::finding::{Finding, Verdict, note, remark, wrong};
 use crate::diagnosis::observe::Domain;
 use crate::format::{bytes, distinct, list};
 use shoal_bridge_core::rejections::Rejection;

@@ -97,8 +97,7 @@ pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
     }
     if hangs && culprit.is_none() {
         what += ", or has stopped spinning";
-        advice +=
-            ". If no callback runs: spin the node again. In rclpy, spin_once and spin_until_future_complete take \
+        advice += ". If no callback runs: spin the node again. In rclpy, spin_once and spin_until_future_complete take \
                    a node out of its executor, so never call them in a callback";
     }
     Blame { what, advice, node: culprit.or(sender).map(Endpoint::started_node) }

@@ -1,9 +1,9 @@
 //! Explains the state of a client that matches its service.
 
-use super::busy::{blame, starvation};
-use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::Cause;
-use crate::diagnosis::finding::{note, remark, Finding, Level};
+use super::busy::{blame, starvation};
+use super::node_state::{REMOTE_ADVICE, halted, how_to_inspect};
+use crate::diagnosis::finding::{Finding, Level, note, remark};
 use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::stages::{Call, CallState};
 use crate::format::{distinct, latency, list, span};

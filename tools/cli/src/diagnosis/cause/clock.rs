@@ -1,8 +1,8 @@
 //! Findings for wrong times: the publisher's process has another clock, or the stamps in its messages are off.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
-use crate::diagnosis::observe::{frame_id, Clock, Endpoint, Stamp, CLOCK};
+use crate::diagnosis::finding::{Finding, Verdict, note, wrong};
+use crate::diagnosis::observe::{CLOCK, Clock, Endpoint, Stamp, frame_id};
 use crate::diagnosis::role::Role;
 use crate::format::{latency, span};
 use shoal_registry::Kind;

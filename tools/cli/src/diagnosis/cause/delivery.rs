@@ -2,14 +2,14 @@
 //! and what to do. A `Pairing` is the reader with the senders that it matches. `Stages` has its counts and waiting
 //! times, which decide the state. `dominant_work` is the callback or other code that explains most of the waiting.
 
+use super::Cause;
 use super::busy::{blame, starvation};
 use super::mismatch::override_for;
-use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
+use super::node_state::{REMOTE_ADVICE, halted, how_to_inspect};
 use super::replay::blocked_by_lock_step;
-use super::Cause;
-use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
+use crate::diagnosis::finding::{Finding, Level, Verdict, note, remark, wrong};
 use crate::diagnosis::observe::{Endpoint, TF_TYPE};
-use crate::diagnosis::stages::{Halt, Pairing, ReaderState, Stages, LATE};
+use crate::diagnosis::stages::{Halt, LATE, Pairing, ReaderState, Stages};
 use crate::format::{count, latency, plural_noun, rate, span};
 use shoal_registry::{Durability, History, Kind, LossCause};
 use shoal_rmw::tools::QosOverride;

@@ -1,9 +1,9 @@
 //! Findings for duplicates: several nodes have one name, offer one service, or publish the simulated time.
 
-use super::topic::{Topic, TopicKind};
 use super::Cause;
-use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
-use crate::diagnosis::observe::{full_name, Domain, CLOCK};
+use super::topic::{Topic, TopicKind};
+use crate::diagnosis::finding::{Finding, Verdict, note, wrong};
+use crate::diagnosis::observe::{CLOCK, Domain, full_name};
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
 use std::collections::BTreeMap;

@@ -1,11 +1,11 @@
 //! Findings for nodes that have exited, crashed or restarted, and for endpoints that a running node has destroyed. The
 //! evidence is what their registry slots still contain. A successor is the restarted instance of a node.
 
-use super::node_state::REMOTE_ADVICE;
 use super::Cause;
-use crate::diagnosis::finding::{guess, note, remark, wrong, Finding, Level};
+use super::node_state::REMOTE_ADVICE;
+use crate::diagnosis::finding::{Finding, Level, guess, note, remark, wrong};
 use crate::diagnosis::names::{is_builtin, is_new_name_of};
-use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, TF_LISTENER};
+use crate::diagnosis::observe::{Domain, Endpoint, Host, TF_LISTENER, full_name};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, span};
 use shoal_bridge_core::member::ZENOH_NODE;

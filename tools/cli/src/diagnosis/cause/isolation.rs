@@ -1,16 +1,16 @@
 //! Findings for nodes that run on this computer, but are isolated from the nodes of this shell: by their user, domain,
 //! directory or middleware.
 
-use super::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
-use super::node_state::described;
 use super::Cause;
-use crate::diagnosis::finding::{note, Finding};
+use super::absent::{HOW_TO_SHARE_DOMAIN, other_shm};
+use super::node_state::described;
+use crate::diagnosis::finding::{Finding, note};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
 use shoal_rmw::machine::SERVICES_ROOT;
-use shoal_rmw::tools::neighbours::{self, neighbours, service_domains, NodeOwner, HOW_TO_JOIN_SERVICES};
 use shoal_rmw::tools::DomainLocation;
+use shoal_rmw::tools::neighbours::{self, HOW_TO_JOIN_SERVICES, NodeOwner, neighbours, service_domains};
 use std::path::Path;
 
 /// The nodes with this domain ID that belong to other users, to the systemd units, or to another `/dev/shm`.

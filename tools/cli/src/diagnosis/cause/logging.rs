@@ -1,7 +1,7 @@
 //! Findings for a node that logs so much that it slows down itself and every reader of `/rosout`.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, Finding};
+use crate::diagnosis::finding::{Finding, note};
 use crate::diagnosis::observe::{Domain, Endpoint};
 use crate::format::rate;
 use shoal_registry::Kind;

@@ -2,14 +2,14 @@
 //! also proposes a QoS override (a table in `SHOAL_CONFIG`) if one is safe.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
+use crate::diagnosis::finding::{Finding, Verdict, note, wrong};
 use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::role::Role;
 use crate::format::span;
 use shoal_bags::installed_type;
-use shoal_registry::{qos_compatible, Detail, Durability, Kind, Liveliness, PolicyKind, Qos, Version};
+use shoal_registry::{Detail, Durability, Kind, Liveliness, PolicyKind, Qos, Version, qos_compatible};
 use shoal_rmw::tools::{
-    advice_on_changed_type, changed_fields, configured_qos, ignores_own_context, QosOverride, TypeUser,
+    QosOverride, TypeUser, advice_on_changed_type, changed_fields, configured_qos, ignores_own_context,
 };
 
 /// Whether the type and QoS of a publisher or client fit those of a subscription or service of the same name.

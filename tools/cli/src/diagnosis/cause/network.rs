@@ -1,8 +1,8 @@
 //! Findings about the connection to other computers: whether a bridge runs, and whether it has peers.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
-use crate::diagnosis::observe::{full_name, Domain, Host};
+use crate::diagnosis::finding::{Finding, Level, note, ok, wrong};
+use crate::diagnosis::observe::{Domain, Host, full_name};
 use crate::format::{count, distinct, list};
 use shoal_bridge_core::status::Status;
 use shoal_registry::Detail;
@@ -87,8 +87,8 @@ fn setting(host: &Host, domain: Option<&Domain>) -> Option<&'static str> {
     ignored::network_settings(ignored::value).next().or_else(|| {
         members.find_map(|process| {
             let variables = process.variables()?;
-            let setting = ignored::network_settings(|name| variables.get(name).cloned()).next();
-            setting
+
+            ignored::network_settings(|name| variables.get(name).cloned()).next()
         })
     })
 }

@@ -2,9 +2,9 @@
 //! active. Their advice names the node's process.
 
 use super::Cause;
-use crate::diagnosis::finding::{remark, wrong, Finding};
-use crate::diagnosis::observe::{full_name, Domain, Endpoint, Process};
-use crate::diagnosis::stages::{halt, Halt};
+use crate::diagnosis::finding::{Finding, remark, wrong};
+use crate::diagnosis::observe::{Domain, Endpoint, Process, full_name};
+use crate::diagnosis::stages::{Halt, halt};
 use crate::format::list;
 use shoal_registry::Kind;
 

@@ -2,10 +2,10 @@
 //! the publisher is halted or overdue.
 
 use super::busy::blame;
-use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
+use super::node_state::{REMOTE_ADVICE, halted, how_to_inspect};
 use super::topic::Topic;
-use super::{node_state, replay, Cause};
-use crate::diagnosis::finding::{remark, wrong, Finding};
+use super::{Cause, node_state, replay};
+use crate::diagnosis::finding::{Finding, remark, wrong};
 use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::stages::{Published, SenderState};
 use crate::format::{rate, span};

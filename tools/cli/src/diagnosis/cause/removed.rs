@@ -2,10 +2,10 @@
 //! using the old files, while nodes that start later may create a second domain at the same path.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, wrong, Finding};
+use crate::diagnosis::finding::{Finding, note, wrong};
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
 use crate::format::{distinct, list};
-use shoal_registry::{has_survivors, Kind, ObserveError};
+use shoal_registry::{Kind, ObserveError, has_survivors};
 use shoal_rmw::tools::DomainLocation;
 use shoal_shm::segment::{Access, DomainDir};
 use std::collections::BTreeSet;

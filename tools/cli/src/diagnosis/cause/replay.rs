@@ -1,9 +1,9 @@
 //! Findings for players, lock-step runs and simulated time, which make healthy nodes look stuck or silent.
 
-use super::node_state::{described, how_to_continue};
 use super::Cause;
-use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
-use crate::diagnosis::observe::{Domain, Endpoint, SimTime, CLOCK};
+use super::node_state::{described, how_to_continue};
+use crate::diagnosis::finding::{Finding, Verdict, note, wrong};
+use crate::diagnosis::observe::{CLOCK, Domain, Endpoint, SimTime};
 use crate::diagnosis::role::Role;
 use crate::format::{distinct, list};
 use shoal_bags::PlayerState;

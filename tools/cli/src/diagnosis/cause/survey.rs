@@ -2,9 +2,9 @@
 //! sentences for the user, each with a `Verdict` on whether the messages arrive. A worse verdict is greater.
 
 use super::topic::{Topic, TopicKind};
-use super::{calls, clock, delivery, duplicates, ended, logging, quiet, replay, tf, Cause};
-use crate::diagnosis::finding::{joined, sort_by_verdict, Finding, Verdict};
-use crate::diagnosis::observe::{Domain, Endpoint, Host, CLOCK};
+use super::{Cause, calls, clock, delivery, duplicates, ended, logging, quiet, replay, tf};
+use crate::diagnosis::finding::{Finding, Verdict, joined, sort_by_verdict};
+use crate::diagnosis::observe::{CLOCK, Domain, Endpoint, Host};
 use crate::diagnosis::role::Role;
 use crate::diagnosis::stages::{Call, CallState, Published, SenderState};
 use crate::format::distinct;

@@ -1,11 +1,11 @@
 //! Findings for tf data that is delivered, but makes lookups fail: a broken tree of frames, bad stamps, or sensor
 //! messages in a frame that the tree lacks. `Tree` has the transforms that were observed in one namespace.
 
+use super::Cause;
 use super::clock::{self, BadStamp};
 use super::topic::{Topic, TopicKind};
-use super::Cause;
-use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
-use crate::diagnosis::observe::{frame_id, Domain, Endpoint, TF_TYPE};
+use crate::diagnosis::finding::{Finding, Level, Verdict, note, remark, wrong};
+use crate::diagnosis::observe::{Domain, Endpoint, TF_TYPE, frame_id};
 use crate::diagnosis::role::Role;
 use crate::diagnosis::tf_tree::{Edge, Rejected, Tree};
 use crate::format::{distinct, list, rate, span};

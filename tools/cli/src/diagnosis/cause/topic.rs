@@ -7,18 +7,18 @@
 
 use super::absent::MissingPeer;
 use super::mismatch::{ignores_its_own, is_match, obstacle};
-use super::{delivery, Cause};
-use crate::diagnosis::finding::{remark, Finding, Level, Verdict};
+use super::{Cause, delivery};
+use crate::diagnosis::finding::{Finding, Level, Verdict, remark};
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
 use crate::diagnosis::role::Role;
-use crate::diagnosis::stages::{Pairing, ReaderState, LATE};
+use crate::diagnosis::stages::{LATE, Pairing, ReaderState};
 use crate::diagnosis::timing::Work;
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
-use shoal_rmw::action_names::{is_of_action, is_part, SEND_GOAL};
-use shoal_rmw::tools::remote_identity;
 use shoal_rmw::TypeHash;
+use shoal_rmw::action_names::{SEND_GOAL, is_of_action, is_part};
+use shoal_rmw::tools::remote_identity;
 use std::collections::BTreeSet;
 
 /// Whether a name belongs to a topic or to a service. A topic and a service may have the same name.
@@ -91,11 +91,7 @@ impl<'a> Topic<'a> {
     }
 
     pub fn role(&self, reader: Endpoint<'_>) -> Role {
-        if self.is_about_readers {
-            Role::Node
-        } else {
-            Role::of(reader)
-        }
+        if self.is_about_readers { Role::Node } else { Role::of(reader) }
     }
 
     pub fn readers_in(&self, role: Role) -> Vec<Endpoint<'a>> {

@@ -2,8 +2,8 @@
 
 use super::survey::topic_findings;
 use super::topic::Topic;
-use super::{tf, Cause};
-use crate::diagnosis::finding::{joined, remark, Finding, Level, Verdict};
+use super::{Cause, tf};
+use crate::diagnosis::finding::{Finding, Level, Verdict, joined, remark};
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;

@@ -1,8 +1,8 @@
 //! Findings about nodes that run on another version of the plugin, and about domains that cannot be read.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
-use crate::diagnosis::observe::{full_name, Process, Snapshot};
+use crate::diagnosis::finding::{Finding, Level, note, ok, wrong};
+use crate::diagnosis::observe::{Process, Snapshot, full_name};
 use crate::format::{count, distinct, list};
 use shoal_registry::{Capability, Detail, ObserveError, Version};
 use shoal_rmw::tools::remote_identity;

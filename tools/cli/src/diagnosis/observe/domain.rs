@@ -5,7 +5,7 @@
 use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
 use super::send_pattern::SendPattern;
-use super::snapshot::{full_name, owner, Snapshot};
+use super::snapshot::{Snapshot, full_name, owner};
 use super::threads::Threads;
 use super::transforms::{SeenTransforms, Transforms};
 use crate::diagnosis::names::is_generated;
@@ -15,9 +15,9 @@ use shoal_bags::PlayerState;
 use shoal_bridge_core::status::Status;
 use shoal_client::peek::{Lag, Peek, Responses, SamplePreview};
 use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
+use shoal_rmw::Deadline;
 use shoal_rmw::tools::neighbours::NodeOwner;
 use shoal_rmw::tools::{read_note, remote_identity};
-use shoal_rmw::Deadline;
 use shoal_shm::segment::DomainDir;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
@@ -156,11 +156,7 @@ impl Domain {
     /// Where the threads of a context spend their time. `None` in a lock-step run, in which they wait for their turns.
     pub fn timing(&self, context: u64) -> Option<&Timing> {
         let is_in_lock_step = self.run.as_ref().is_some_and(|run| run.members.contains(&context));
-        if is_in_lock_step {
-            None
-        } else {
-            self.timings.get(&context)
-        }
+        if is_in_lock_step { None } else { self.timings.get(&context) }
     }
 
     /// The endpoint of a context that a timeline names.
@@ -181,7 +177,7 @@ impl Domain {
     }
 
     /// The endpoints of this kind and name in running processes.
-    pub fn endpoints(&self, kind: Kind, name: &str) -> impl Iterator<Item = Endpoint<'_>> {
+    pub fn endpoints(&self, kind: Kind, name: &str) -> impl Iterator<Item = Endpoint<'_>> + use<'_> {
         let named = self.by_name.get(name).into_iter().flatten().map(|index| &self.snapshot.live[*index]);
         named.filter(move |detail| detail.kind == kind).map(|detail| Endpoint { domain: self, detail })
     }

@@ -1,8 +1,8 @@
 //! Finds the domains on this computer: those of this user or group, and those of other users and groups.
 
 use shoal_registry::{AbandonedDomain, ObserveError, Observer};
-use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::DomainLocation;
+use shoal_rmw::tools::neighbours::{Neighbour, NodeOwner, neighbours};
 use shoal_shm::segment::{Access, DomainDir};
 
 pub struct OpenDomain {

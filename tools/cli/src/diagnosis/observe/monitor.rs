@@ -6,8 +6,8 @@ use super::snapshot::Snapshot;
 use super::transforms::SeenTransforms;
 use crate::machine::process::{self, FileId, Process};
 use shoal_registry::{ObserveError, SlotId};
-use shoal_rmw::tools::neighbours::{other_shm, Neighbour};
 use shoal_rmw::tools::DomainLocation;
+use shoal_rmw::tools::neighbours::{Neighbour, other_shm};
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 

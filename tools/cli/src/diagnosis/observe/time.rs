@@ -1,7 +1,7 @@
 //! Simulated time, and the time stamps in the headers of messages.
 
 use super::decode::{parse_frame_id, read_time};
-use super::domain::{Domain, Endpoint, CLOCK};
+use super::domain::{CLOCK, Domain, Endpoint};
 use shoal_client::peek::SamplePreview;
 use shoal_message::{ByteOrder, CdrCursor};
 use shoal_registry::Kind;

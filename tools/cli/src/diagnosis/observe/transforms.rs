@@ -1,7 +1,7 @@
 //! Collects the transforms that the publishers of tf send. A publisher keeps only its newest messages, so they are read
 //! often.
 
-use super::decode::{parse_transforms, Transform, TF_TYPE};
+use super::decode::{TF_TYPE, Transform, parse_transforms};
 use super::snapshot::Snapshot;
 use shoal_client::peek::{Body, Peek};
 use shoal_registry::{Detail, Kind, Observer, SlotId};

@@ -6,12 +6,12 @@
 //! `received.taken` counts only that time. `stats.newest_taken` is the send time of the newest message that the reader
 //! has taken, `stats.last_age` its age at the take, and `stats.since` the reader's creation time.
 
-use super::{Call, Counts, Halt, Published, Stages, LATE};
+use super::{Call, Counts, Halt, LATE, Published, Stages};
 use crate::diagnosis::observe::{Endpoint, Received};
 use crate::diagnosis::timing::{DominantWork, Work};
 use shoal_client::peek::Lag;
 use shoal_registry::{Durability, History, Kind, Qos, Reliability};
-use shoal_rmw::action_names::{is_part, GET_RESULT};
+use shoal_rmw::action_names::{GET_RESULT, is_part};
 
 /// Why a node or endpoint can do nothing.
 pub fn halt(end: Endpoint<'_>) -> Option<Halt> {

@@ -6,7 +6,7 @@
 mod measure;
 mod states;
 
-pub use measure::{halt, Pairing};
+pub use measure::{Pairing, halt};
 pub use states::{
-    is_stuck, Call, CallState, Counts, Halt, Published, ReaderState, SenderState, Stages, LAG, LATE, STALE,
+    Call, CallState, Counts, Halt, LAG, LATE, Published, ReaderState, STALE, SenderState, Stages, is_stuck,
 };

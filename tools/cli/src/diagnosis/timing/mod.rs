@@ -13,7 +13,7 @@ mod spans;
 pub use spans::Work;
 
 use shoal_shm::timeline::{Event, Stall, Step};
-use spans::{spans, Span, Waiting};
+use spans::{Span, Waiting, spans};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What `/proc` shows of a thread.

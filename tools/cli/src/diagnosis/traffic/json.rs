@@ -3,7 +3,7 @@
 use super::table::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::timing::{Durations, Load};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_client::peek::Lag;
 
 /// The topics, services and findings of a domain.

@@ -4,7 +4,7 @@ use crate::diagnosis::cause::replay;
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::finding::{Cause, Finding, Level};
-use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, SimTime, Stamp};
+use crate::diagnosis::observe::{Domain, Endpoint, Host, SimTime, Stamp, full_name};
 use crate::diagnosis::tf_tree::Tree;
 use crate::diagnosis::timing::{Durations, Load};
 use crate::selection::Selected;

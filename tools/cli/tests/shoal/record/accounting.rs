@@ -1,13 +1,13 @@
 //! Each message is in the bag, or is counted where the user looks.
 
 use super::bag::{messages, numbers};
-use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Commanded, Number, Robot, clock, files, latched, number, publish};
+use super::written::{self, Mode, five};
 use nix::sys::signal::Signal;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_registry::Observer;
 use shoal_rmw::tools::DomainLocation;
-use shoal_rmw::{graph, Durability, Kind, Node, Publisher, Qos, Reliability};
+use shoal_rmw::{Durability, Kind, Node, Publisher, Qos, Reliability, graph};
 use shoal_test_support::until;
 use std::time::{Duration, Instant};
 

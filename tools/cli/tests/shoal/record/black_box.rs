@@ -1,7 +1,7 @@
 //! The folder of a black box. `tests/ros/cases/black_box.py` kills black boxes at random moments.
 
 use super::bag::numbers;
-use super::robot::{clock, latched, publish, Commanded, Number, Robot};
+use super::robot::{Commanded, Number, Robot, clock, latched, publish};
 use nix::sys::signal::Signal;
 use shoal_rmw::{Publisher, Qos};
 use shoal_test_support::until;

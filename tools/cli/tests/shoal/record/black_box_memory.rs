@@ -1,10 +1,10 @@
 //! A black box with `--black-box-memory`.
 
 use super::black_box::{entries, kill, numbers_in, saved};
-use super::robot::{publish, Commanded, Robot};
+use super::robot::{Commanded, Robot, publish};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{until, TempDir};
+use shoal_test_support::{TempDir, until};
 use std::path::PathBuf;
 
 /// A folder in a tmpfs.

@@ -1,7 +1,7 @@
 //! What a black box holds follows the traffic in its span, and not the robot's past.
 
 use super::black_box::{entries, numbers_in, saved};
-use super::robot::{clock, latched, number, publish, Commanded, Number, Robot};
+use super::robot::{Commanded, Number, Robot, clock, latched, number, publish};
 use nix::sys::signal::Signal;
 use shoal_registry::Observer;
 use shoal_rmw::{Kind, Publisher, Qos, TypeHash, TypeInfo};

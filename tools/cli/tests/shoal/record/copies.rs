@@ -1,6 +1,6 @@
 //! A file that is copied, renamed or compressed still reports what its recorder has lost.
 
-use super::robot::{files, Commanded, Number, Robot};
+use super::robot::{Commanded, Number, Robot, files};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use shoal_rmw::{Publisher, Qos};

@@ -1,7 +1,7 @@
 //! What a repair does to `metadata.yaml`.
 
 use super::robot::Robot;
-use super::written::{self, five, Mode};
+use super::written::{self, Mode, five};
 use std::os::unix::fs::symlink;
 use std::path::Path;
 

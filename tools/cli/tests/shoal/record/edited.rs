@@ -1,7 +1,7 @@
 //! Bags whose `metadata.yaml` a user has edited.
 
-use super::robot::{files, latched, number, publish, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Robot, files, latched, number, publish};
+use super::written::{self, Mode, five};
 use shoal_message::msg::parse_definition;
 use shoal_rmw::{Qos, Reliability, Subscription, SubscriptionOptions, TypeInfo};
 

@@ -1,10 +1,10 @@
 //! How a recording ends.
 
 use super::bag::numbers;
-use super::robot::{files, publish, Commanded, Robot};
+use super::robot::{Commanded, Robot, files, publish};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{domain_root, may, privileged, through, until, Process, Right};
+use shoal_test_support::{Process, Right, domain_root, may, privileged, through, until};
 use std::process::Stdio;
 
 #[test]

@@ -1,9 +1,9 @@
 //! Bags that another tool has filtered, converted or left without `metadata.yaml`.
 
-use super::robot::{files, latched, publish, Robot};
+use super::robot::{Robot, files, latched, publish};
 use super::written::{self, Mode, Sent};
-use mcap::records::{MessageHeader, Record};
 use mcap::WriteOptions;
+use mcap::records::{MessageHeader, Record};
 use shoal_rmw::Qos;
 use std::fs::File;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! What the answer to a flush promises.
 
 use super::bag::numbers;
-use super::robot::{files, publish, Number, Robot};
+use super::robot::{Number, Robot, files, publish};
 use shoal_bags::{Control, End, Event, RecordOptions, Recorder, Selection};
 use shoal_rmw::{Outcome, Qos};
 use shoal_test_support::{patience, through};

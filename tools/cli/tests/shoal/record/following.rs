@@ -1,7 +1,7 @@
 //! Files that are read while they are written, and what is left of a killed recorder.
 
 use super::repairing::repair;
-use super::robot::{files, publish, Robot};
+use super::robot::{Robot, files, publish};
 use nix::sys::signal::Signal;
 use shoal_bags::{Event, McapFollower, Next, RecordOptions, Recorder, Selection};
 use shoal_rmw::{Outcome, Qos};

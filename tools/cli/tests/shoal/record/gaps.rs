@@ -1,8 +1,8 @@
 //! Each tool tells the user if a bag lacks messages, has them twice, or is read in the wrong order.
 
-use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
+use super::robot::{Commanded, Number, Robot, clock, files, latched, number, publish};
 use super::work::{corrupt, write_chunks};
-use super::written::{self, five, Mode};
+use super::written::{self, Mode, five};
 use nix::sys::signal::Signal;
 use shoal_rmw::{Publisher, Qos, TypeInfo};
 

@@ -1,7 +1,7 @@
 //! Which messages a recording has.
 
 use super::bag::{messages, numbers};
-use super::robot::{files, latched, publish, Number, Robot};
+use super::robot::{Number, Robot, files, latched, publish};
 use shoal_rmw::{Durability, Qos, Reliability};
 use shoal_test_support::{sized, until};
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use super::bag::numbers;
 use super::late_joiners::late_joiner;
-use super::robot::{files, latched, publish, Commanded, Robot};
+use super::robot::{Commanded, Robot, files, latched, publish};
 use shoal_rmw::{JournalOptions, Publisher};
 use std::process::Command;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A late joiner of a played bag gets what it got live, or the player warns.
 
 use super::playing::write;
-use super::robot::{clock, files, latched, publish, Robot};
+use super::robot::{Robot, clock, files, latched, publish};
 use serde_json::Value;
 use shoal_rmw::{History, Publisher, Qos};
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! Input past a limit is refused.
 
 use super::robot::Robot;
-use super::written::{self, five, Mode};
-use mcap::records::{op, MessageHeader};
+use super::written::{self, Mode, five};
+use mcap::records::{MessageHeader, op};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::os::unix::fs::FileExt;

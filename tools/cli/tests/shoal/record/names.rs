@@ -1,7 +1,7 @@
 //! Names from peers and files stay text in everything that `shoal` prints.
 
-use super::robot::{number, publish, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Robot, number, publish};
+use super::written::{self, Mode, five};
 use shoal_rmw::{Node, Publisher, Qos, Reliability, TypeInfo};
 
 /// An escape sequence, a bell, a carriage return, an 8-bit escape, a reversal of the line, and markup.

@@ -1,11 +1,11 @@
 //! Bags of other programs: every command takes every kind.
 
-use super::robot::{latched, publish, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Robot, latched, publish};
+use super::written::{self, Mode, five};
 use nix::sys::signal::Signal;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use shoal_rmw::Qos;
-use shoal_test_support::{through, Process};
+use shoal_test_support::{Process, through};
 use std::process::Stdio;
 
 /// A value from each line of JSON.

@@ -1,11 +1,11 @@
 //! The options of `ros2 bag`, and what the recorder must and must not do to the nodes beside it.
 
 use super::bag::{messages, numbers};
-use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Commanded, Number, Robot, clock, files, latched, number, publish};
+use super::written::{self, Mode, five};
 use nix::sys::signal::Signal;
 use shoal_rmw::tools::Start;
-use shoal_rmw::{graph, Durability, EventKind, Kind, Publisher, Qos, Status, Subscription, SubscriptionOptions};
+use shoal_rmw::{Durability, EventKind, Kind, Publisher, Qos, Status, Subscription, SubscriptionOptions, graph};
 use shoal_test_support::through;
 
 const SECOND: u64 = 1_000_000_000;

@@ -1,9 +1,9 @@
 //! An option or a QoS override of a command that reads bags either takes effect or is reported.
 
-use super::robot::{latched, publish, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Robot, latched, publish};
+use super::written::{self, Mode, five};
 use shoal_rmw::Qos;
-use shoal_test_support::{until, Process};
+use shoal_test_support::{Process, until};
 use std::process::Stdio;
 
 const PLAY: [&str; 5] = ["play", "x.mcap", "-q", "--qos-profile-overrides-path", "qos.yaml"];

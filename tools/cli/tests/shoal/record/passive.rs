@@ -2,9 +2,9 @@
 
 use super::bag::numbers;
 use super::black_box::{numbers_in, saved};
-use super::robot::{clock, files, latched, number, publish, Robot};
+use super::robot::{Robot, clock, files, latched, number, publish};
 use nix::sys::signal::Signal;
-use shoal_rmw::{graph, EventKind, History, Kind, Node, Publisher, Qos, Status};
+use shoal_rmw::{EventKind, History, Kind, Node, Publisher, Qos, Status, graph};
 use shoal_test_support::until;
 
 #[test]

@@ -1,7 +1,7 @@
 //! Pauses and snapshots.
 
 use super::bag::{messages, numbers};
-use super::robot::{files, latched, publish, Robot};
+use super::robot::{Robot, files, latched, publish};
 use nix::sys::signal::Signal;
 use shoal_bags::{Event, RecordOptions, Recorder, Selection};
 use shoal_rmw::Qos;

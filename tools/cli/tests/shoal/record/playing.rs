@@ -1,6 +1,6 @@
 //! `shoal play` beside subscriptions of this process.
 
-use super::robot::{clock, files, latched, publish, Number, Recording, Robot};
+use super::robot::{Number, Recording, Robot, clock, files, latched, publish};
 use nix::sys::signal::Signal;
 use shoal_client::Deaths;
 use shoal_rmw::{Durability, History, Outcome, Publisher, Qos, Reliability};

@@ -1,10 +1,10 @@
 //! Repairs of what a killed recorder has left.
 
 use super::bag::numbers;
-use super::robot::{files, publish, Number, Robot};
+use super::robot::{Number, Robot, files, publish};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{sized, until, Process};
+use shoal_test_support::{Process, sized, until};
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;

@@ -1,17 +1,17 @@
 //! A robot of this process, and the recorder that runs beside it.
 
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use shoal_message::msg::parse_definition;
 use shoal_rmw::{
-    wait, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
-    Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, CDR_LITTLE_ENDIAN,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing,
+    Publisher, Qos, Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, wait,
 };
-use shoal_test_support::{domain_root, patience, supervised, Machine, Process, TempDir};
+use shoal_test_support::{Machine, Process, TempDir, domain_root, patience, supervised};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// A domain of its own with one node, and a folder for bags.

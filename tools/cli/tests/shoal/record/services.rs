@@ -1,11 +1,11 @@
 //! The control services of rosbag2.
 
 use super::bag::numbers;
-use super::robot::{files, publish, Robot};
+use super::robot::{Robot, files, publish};
 use super::written::{self, Mode};
-use shoal_message::msg::parse_definition;
 use shoal_message::CdrCursor;
-use shoal_rmw::{graph, Client, Kind, Qos, Subscription, SubscriptionOptions, TypeInfo};
+use shoal_message::msg::parse_definition;
+use shoal_rmw::{Client, Kind, Qos, Subscription, SubscriptionOptions, TypeInfo, graph};
 use shoal_test_fixtures::Bytes;
 use shoal_test_support::until;
 

@@ -1,15 +1,15 @@
 //! `shoal play` in a small file system: each message arrives, or the player reports its loss.
 
-use super::robot::{number, publish, Number, Robot};
-use super::written::{self, five, Mode};
+use super::robot::{Number, Robot, number, publish};
+use super::written::{self, Mode, five};
 use mcap::records::MessageHeader;
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use shoal_rmw::{wait, Context, ContextOptions, Discovery, History, Node, Publisher, Qos, Subscription, Waitable};
-use shoal_test_support::{domain_root, mount, privileged, until, Process};
+use shoal_rmw::{Context, ContextOptions, Discovery, History, Node, Publisher, Qos, Subscription, Waitable, wait};
+use shoal_test_support::{Process, domain_root, mount, privileged, until};
 use std::process::Stdio;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 const FRAME: usize = 2 << 20;

@@ -1,7 +1,7 @@
 //! A bag of several files.
 
 use super::bag::{messages, numbers};
-use super::robot::{clock, files, latched, publish, Number, Robot};
+use super::robot::{Number, Robot, clock, files, latched, publish};
 use shoal_rmw::{Publisher, Qos};
 
 #[test]

@@ -1,17 +1,17 @@
 //! The clock, the end and the services of `shoal play --lock-step`, and what `why`, `top` and `doctor` know of a run.
 
-use super::robot::{clock, latched, number, publish, Robot};
+use super::robot::{Robot, clock, latched, number, publish};
 use super::services::call;
 use super::short_memory::{node, spin};
-use super::written::{self, five, Mode, Sent};
+use super::written::{self, Mode, Sent, five};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use shoal_rmw::tools::StepState;
-use shoal_rmw::{wait, Node, Publisher, Qos, Subscription, TypeInfo, Waitable};
+use shoal_rmw::{Node, Publisher, Qos, Subscription, TypeInfo, Waitable, wait};
 use shoal_test_support::until;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 const MILLISECOND: u64 = 1_000_000;

@@ -1,6 +1,6 @@
 //! Bags whose types differ from the installed ones.
 
-use super::robot::{files, latched, number, publish, Commanded, Robot};
+use super::robot::{Commanded, Robot, files, latched, number, publish};
 use shoal_message::idl::parse_definition;
 use shoal_message::{Container, Element, Field, KeyFields, Scalar, TypeModel};
 use shoal_rmw::{Publisher, Qos, Subscription, SubscriptionOptions, TypeHash, TypeInfo};

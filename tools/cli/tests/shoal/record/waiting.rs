@@ -2,7 +2,7 @@
 
 use super::robot::Robot;
 use super::short_memory::node;
-use super::written::{self, five, Mode};
+use super::written::{self, Mode, five};
 use shoal_rmw::{Node, Qos};
 
 #[test]

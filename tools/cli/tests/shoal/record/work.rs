@@ -1,9 +1,9 @@
 //! What a command reads and writes follows from what was asked for. A corrupted message shows whether it was read.
 
-use super::robot::{clock, files, latched, number, publish, Number, Robot};
+use super::robot::{Number, Robot, clock, files, latched, number, publish};
 use super::written::{self, Mode};
-use mcap::records::MessageHeader;
 use mcap::WriteOptions;
+use mcap::records::MessageHeader;
 use shoal_rmw::{Publisher, Qos};
 use std::path::Path;
 

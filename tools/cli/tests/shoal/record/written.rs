@@ -28,11 +28,7 @@ fn hash() -> String {
 
 /// Topics whose names begin with `/map` are latched.
 fn profiles(topic: &str) -> &'static str {
-    if topic.starts_with("/map") {
-        "- history: 3\n  depth: 1\n  reliability: 1\n  durability: 1"
-    } else {
-        ""
-    }
+    if topic.starts_with("/map") { "- history: 3\n  depth: 1\n  reliability: 1\n  durability: 1" } else { "" }
 }
 
 fn data(number: u64, mode: Mode) -> Vec<u8> {

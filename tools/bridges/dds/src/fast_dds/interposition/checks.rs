@@ -16,7 +16,7 @@ const SENDING: &str = "Bulk data can delay commands";
 const READING: &str = "The bridge does not notice which messages and requests are lost on the way, and old messages \
                        can reach a new volatile reader";
 
-extern "C" {
+unsafe extern "C" {
     fn shoal_dds_replaces_history_function() -> bool;
 }
 

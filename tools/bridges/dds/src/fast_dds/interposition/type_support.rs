@@ -12,8 +12,8 @@ use shoal_message::{ByteOrder, KeyEncoding, KeyFields};
 use shoal_rmw::TypeHash;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) use ffi::{has_fast_dds_headers, intercept_announcements, supports_keys};
 

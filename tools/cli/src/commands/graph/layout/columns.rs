@@ -3,7 +3,7 @@
 //! `Columns::of` breaks cycles and sorts the shapes topologically. If that is too wide, `Columns::folded` puts the
 //! nodes (`Style::Spread`) into a few columns, called stages, with their topics (`Style::Joined`) in between.
 
-use super::{Arrow, Side, Sketch, Style, HEIGHT};
+use super::{Arrow, HEIGHT, Side, Sketch, Style};
 use std::collections::BTreeSet;
 
 /// The vertical gap between two shapes of a column, in pixels.
@@ -62,11 +62,7 @@ impl Columns {
     /// The shapes at the left and the right end of an arrow.
     pub fn ends(&self, sketch: &Sketch, arrow: usize) -> (usize, usize) {
         let ends = sketch.arrows[arrow];
-        if self.is_backwards[arrow] {
-            (ends.to, ends.from)
-        } else {
-            (ends.from, ends.to)
-        }
+        if self.is_backwards[arrow] { (ends.to, ends.from) } else { (ends.from, ends.to) }
     }
 
     /// Shifts each connected component sideways, the largest first, to where its highest column ends up lowest.
@@ -235,9 +231,5 @@ fn components(sketch: &Sketch) -> Vec<Vec<usize>> {
 fn topic_column(senders: &[usize], readers: &[usize], last_stage: usize) -> usize {
     let Some(&first) = senders.iter().min().or(readers.iter().min()) else { return FIRST_STAGE + 1 };
     let leads_back = readers.iter().max().is_some_and(|&last| last < first);
-    if first > FIRST_STAGE && (leads_back || senders.is_empty() || first == last_stage) {
-        first - 1
-    } else {
-        first + 1
-    }
+    if first > FIRST_STAGE && (leads_back || senders.is_empty() || first == last_stage) { first - 1 } else { first + 1 }
 }

@@ -6,7 +6,7 @@
 
 use super::columns::{Columns, RATIO};
 use super::grid::{Grid, Link};
-use super::{Shape, Sketch, Style, HEIGHT, PITCH};
+use super::{HEIGHT, PITCH, Shape, Sketch, Style};
 
 /// The gap between two columns in pixels, in which arrows turn.
 const COLUMN_GAP: f64 = 40.0;
@@ -171,6 +171,6 @@ fn route(links: &[usize], grid: &Grid, extents: &[ColumnExtent], places: &[Rect]
     // An arrow has at least one link. It begins and ends at shapes, and the cell of a shape has the shape's index.
     let (first, last) = (&grid.links[links[0]], &grid.links[links[links.len() - 1]]);
     let (left, right) = (places[first.from], places[last.to]);
-    let (start, end) = ((left.x + left.width, turns[0].0 .1), (right.x, turns[turns.len() - 1].1 .1));
+    let (start, end) = ((left.x + left.width, turns[0].0.1), (right.x, turns[turns.len() - 1].1.1));
     Route { start, turns, end, is_backwards }
 }

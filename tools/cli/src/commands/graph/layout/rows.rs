@@ -4,7 +4,7 @@
 
 use super::columns::GAP;
 use super::grid::{Cell, Grid};
-use super::{Sketch, Style, PITCH};
+use super::{PITCH, Sketch, Style};
 use std::ops::Range;
 
 /// The number of passes over all columns. Each moves the cells closer to their neighbours on one side.
@@ -187,11 +187,7 @@ impl Grid {
             weight += link_weight;
         }
         // A cell without links prefers to stay where it is, but yields easily to the others.
-        if weight > 0.0 {
-            (sum / weight, weight)
-        } else {
-            (cell.y, 0.2)
-        }
+        if weight > 0.0 { (sum / weight, weight) } else { (cell.y, 0.2) }
     }
 }
 
