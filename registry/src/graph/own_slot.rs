@@ -75,7 +75,6 @@ impl<'a> OwnSlot<'a> {
     }
 
     /// Reports to observers what an endpoint of this context does with long arrays. No change costs one load.
-    #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
     pub fn set_array_use(self, used: ArrayUse) {
         if self.hot().is_some_and(|hot| hot.qos().array_use() != used) {
             let with_use = |word: u64| Some(word & !(3 << ARRAYS) | (used as u64) << ARRAYS);

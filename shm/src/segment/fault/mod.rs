@@ -191,7 +191,6 @@ fn replace_missing_page(at: usize) -> bool {
 
 /// Makes the mapping at `at` writable. Returns false if the mapping may not be edited, if it keeps faulting although it
 /// is writable, or if there is no memory.
-#[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
 fn allow_edit(at: usize) -> bool {
     let Some((index, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
     let one_more = |faults| (faults < MAX_WRITE_FAULTS).then_some(faults + 1);

@@ -34,7 +34,6 @@ impl Watch {
     }
 
     /// Counts a check, and returns whether the current take is stuck.
-    #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
     fn check(&self) -> bool {
         let before = self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |age| (age > 0).then_some(age + 1));
         before.is_ok_and(|age| age > MAX_CHECKS)
