@@ -8,7 +8,7 @@ use shoal_bridge::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_rmw::{Durability, Gid, Kind, Qos, Reliability, TypeHash};
 use shoal_test_support::patience;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 use zenoh::liveliness::LivelinessToken;
 use zenoh::sample::Sample;
@@ -56,6 +56,8 @@ impl Peer {
         Self::open(&[], &[endpoint])
     }
 
+    /// The session has 60 s to send one message, as a node on `rmw_zenoh_cpp` has. With Zenoh's default of 5 s, it
+    /// would close its link in the middle of a long message on a busy machine.
     fn open(listen: &[&str], connect: &[&str]) -> Peer {
         let config = format!(
             r#"{{
@@ -64,6 +66,9 @@ impl Peer {
                 connect: {{ endpoints: {connect:?} }},
                 scouting: {{ delay: 0, multicast: {{ enabled: false }}, gossip: {{ enabled: false }} }},
                 timestamping: {{ enabled: true }},
+                transport: {{ link: {{ tx: {{ queue: {{
+                    congestion_control: {{ block: {{ wait_before_close: 60000000 }} }},
+                }} }} }} }},
             }}"#
         );
         let session = zenoh::open(Config::from_json5(&config).expect("a configuration")).wait().expect("a session");
@@ -195,7 +200,12 @@ impl Peer {
             let response = [&HEADER[..], &[first], &request[4..]].concat();
             query.reply(&own_key, response).attachment(attachment.to_bytes()).wait().expect("it is sent");
         };
-        let queryable = self.session.declare_queryable(self.key(service)).complete(true).callback(answer).wait();
+        // Answer in a separate thread, as a node does. Zenoh's thread reads nothing while it sends a long response, and
+        // then takes the link for dead.
+        let (sender, requests) = mpsc::channel();
+        std::thread::spawn(move || requests.into_iter().for_each(answer));
+        let on_request = move |query| sender.send(query).expect("the thread has not panicked");
+        let queryable = self.session.declare_queryable(self.key(service)).complete(true).callback(on_request).wait();
         let (token, _) = self.show(Kind::Service, service, Qos::default());
         Server { _queryable: queryable.expect("a queryable"), _token: token }
     }

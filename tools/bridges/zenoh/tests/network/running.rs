@@ -1,10 +1,13 @@
 //! Bridges that run beside the tests.
 
 use shoal_bridge::{Bridge, LinkOptions, Options, Settings, Stop};
+use shoal_test_support::slowed;
 use socket2::{Domain, Socket, Type};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A free port of loopback. The kernel gives ports from 32,768 on to connections, so none of them takes this one.
 pub fn endpoint() -> String {
@@ -28,11 +31,12 @@ pub fn until<T>(what: &str, poll: impl FnMut() -> Option<T>) -> T {
 
 /// As [`until`]. If nothing comes, `describe` says what is missing.
 pub fn until_or<T>(mut poll: impl FnMut() -> Option<T>, describe: impl FnOnce() -> String) -> T {
-    for _ in 0..3000 {
+    let polls = slowed(Duration::from_secs(30)).as_millis() / POLL_INTERVAL.as_millis();
+    for _ in 0..polls {
         if let Some(found) = poll() {
             return found;
         }
-        std::thread::sleep(Duration::from_millis(10));
+        std::thread::sleep(POLL_INTERVAL);
     }
     panic!("this never came: {}", describe());
 }
