@@ -48,8 +48,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The stage `mixed` builds older commits.
-          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/as-root
         with:

@@ -39,7 +39,7 @@ from ._subscribe import create_subscription
 from ._wait import wait
 from ._work import WorkItem, claim, make_queue, share_work
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 __all__ = [
     "Error", "Interrupt", "Offered", "Outcome", "ReaderLag", "SourceLag", "Stream", "StreamEvent", "StreamState",

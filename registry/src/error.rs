@@ -1,5 +1,6 @@
 //! Why joining a domain or claiming a slot failed, and what the user can do about it.
 
+use crate::layout::Release;
 use shoal_shm::segment::{CreateError, DirError, OpenError, with_remedy};
 use std::io;
 use std::path::PathBuf;
@@ -36,18 +37,17 @@ pub enum JoinError {
         /// The domain directory.
         path: PathBuf,
     },
-    /// Living processes of the domain use another layout.
+    /// Living processes of the domain run on another release.
     #[error(
-        "{path} is in use by nodes whose shared-memory layout has version {theirs}, but this process has version {ours}: \
-         stop them all, or run the same rmw_shoal everywhere"
+        "{path} is in use by rmw_shoal {theirs}, but this process runs on {}. Two releases cannot share a domain: stop \
+         all its nodes, bridges and tools, also the ros2 daemon, and start them again on one release",
+        Release::OWN
     )]
-    Version {
+    Release {
         /// The registry file.
         path: PathBuf,
-        /// The layout version of the running nodes.
-        theirs: u64,
-        /// The layout version of this process.
-        ours: u64,
+        /// The release of the running nodes.
+        theirs: Release,
     },
     /// The header of the registry contains values that no version writes.
     #[error(

@@ -29,7 +29,7 @@ mod wakeup;
 
 pub use diagnostics::entity_stats::{Departed, EntityStats};
 pub use diagnostics::loss_cause::{LossCause, LossCauses};
-pub use diagnostics::observer::{ContextLife, ContextView, ObserveError, Observer, has_survivors, layout_version};
+pub use diagnostics::observer::{ContextLife, ContextView, ObserveError, Observer, has_survivors};
 pub use diagnostics::reader_stats::{AgeSum, Skips, TakeCounts};
 pub use diagnostics::version::{Version, set_distribution};
 pub use error::{ClaimError, JoinError};
@@ -41,7 +41,7 @@ pub use graph::lookup::{Found, Graph};
 pub use graph::own_slot::OwnSlot;
 pub use graph::slots::Slots;
 pub use graph::snapshot::{Detail, Usage};
-pub use layout::{Dropped, Gone, HotCell, KnownCell, KnownSlot, Notice, Record, SlotState, SlotWords};
+pub use layout::{Dropped, Gone, HotCell, KnownCell, KnownSlot, Notice, Record, Release, SlotState, SlotWords};
 pub use matching::hash::{TopicHash, match_key};
 pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, HotQos, Interest};
 pub use matching::qos;

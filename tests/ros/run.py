@@ -18,7 +18,7 @@ where `count` is the size of a long run. These variables change a run:
 - SHOAL_TEST_SCALE: a factor for the numbers of rounds. It is 0.1 by default, and 1 in a long run and in Rust tests.
 - SHOAL_TEST_SEED: the seed of a case's random numbers. A failure prints it.
 - SHOAL_TEST_LONG: if not empty, selects a long run, with full sizes, of the Rust tests and of the suites `cases`,
-  `combinations`, `hosts`, `releases` and `stops`.
+  `combinations`, `hosts` and `stops`.
 """
 import argparse
 import importlib
@@ -36,7 +36,6 @@ SUITES = {
     "desktop": "desktop",
     "distributions": "distributions",
     "hosts": "hosts",
-    "releases": "releases",
     "sim": "simulation",
     "soak": "soak",
     "stops": "stops",

@@ -240,15 +240,13 @@ pub struct Case {
 }
 
 impl Case {
-    /// Older releases print only the name and the limit.
     fn parse(line: &str) -> Option<Case> {
         let mut words = line.split(' ');
         let name = words.next()?.to_owned();
         let limit = Duration::try_from_secs_f64(words.next()?.parse().ok()?).ok()?;
-        let cores = match words.next() {
-            None => 1.0,
-            Some("alone") => f64::INFINITY,
-            Some(number) => number.parse().ok()?,
+        let cores = match words.next()? {
+            "alone" => f64::INFINITY,
+            number => number.parse().ok()?,
         };
         let marks: Vec<&str> = words.collect();
         Some(Case { name, limit, cores, is_long: marks.contains(&"long"), is_interop: marks.contains(&"interop") })
@@ -294,10 +292,9 @@ mod tests {
     }
 
     #[test]
-    fn the_lists_of_this_release_and_of_older_ones_are_read() {
+    fn the_list_of_cases_is_read() {
         let read =
             |line| Case::parse(line).map(|case| (case.limit.as_secs(), case.cores, case.is_long, case.is_interop));
-        assert_eq!(read("old 60.0"), Some((60, 1.0, false, false)));
         assert_eq!(read("waits 300 0.2 interop"), Some((300, 0.2, false, true)));
         assert_eq!(read("measures 600 alone long"), Some((600, f64::INFINITY, true, false)));
         assert_eq!(read("a warning"), None);

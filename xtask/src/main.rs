@@ -28,7 +28,6 @@ mod lint;
 mod logged;
 mod loom;
 mod machine;
-mod mixed;
 mod needs;
 mod package;
 mod paths;
@@ -159,8 +158,6 @@ enum Task {
     Hosts(hosts::Args),
     /// Check that every message arrives or is counted, in generated combinations of features and trouble. Needs root
     Combinations(combinations::Args),
-    /// Run rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
-    Mixed(mixed::Args),
     /// Run hardened services under a real systemd, restart them, and log a user out. Needs root
     Systemd(suites::SystemdArgs),
     /// Run the cases of `shoal sim` at full size: 100 runs of its example, and the plugin's stress with 1,000 seeds
@@ -183,7 +180,7 @@ const HELP_TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}{after
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Set up and build", &["ros", "env", "build", "package", "demo"]),
     ("Check the source", &["clippy", "lint"]),
-    ("Test", &["test", "coverage", "cases", "capi", "sim", "mixed", "hosts", "systemd", "arm64"]),
+    ("Test", &["test", "coverage", "cases", "capi", "sim", "hosts", "systemd", "arm64"]),
     ("Find memory errors and races", &["sanitize", "asan", "loom", "fuzz"]),
     ("Stress", &["storm", "stops", "soak", "work", "containers", "combinations"]),
     ("Measure", &["bench", "scale", "realtime", "stream", "waits", "record"]),
@@ -245,7 +242,6 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Containers(args) => containers::run(&args),
         Task::Combinations(args) => combinations::run(&args),
         Task::Hosts(args) => hosts::run(&args),
-        Task::Mixed(args) => mixed::run(&args),
         Task::Systemd(args) => suites::systemd(&args),
         Task::Sim(args) => sim::run(&args),
         Task::Loom => loom::run(),
@@ -283,24 +279,6 @@ fn set_up(distro: Option<Distro>) -> Result<(), Failure> {
 mod tests {
     use super::*;
     use clap::CommandFactory;
-
-    /// Command lines that released versions accept. Add the command lines of each new release, and change none.
-    const RELEASED: &str = "ros kilted,env jazzy,build,demo,test --ros-only,cases --only a --distro jazzy --control,\
-        capi --only a --distro jazzy,sanitize --only a,asan,\
-        scale --rmw a,bench --rmw a --only a --rounds 1 --quick,clippy,\
-        storm --kills 1 --seed 1,stream --kills 1,stops --runs 1 --within 1 --distro jazzy,waits --seconds 1,work 1,\
-        containers --seconds 1 --runs 1 --nodes 1 --seed 1 --base a --image a,loom,\
-        fuzz --minutes 1 --target a --seed 1 --seeded,probes --only a --distro jazzy --scale 1 --dir a,\
-        test --quick --ros-only,mixed --only a,lint,hosts --short --only a,soak --minutes 1,package --test,\
-        test --all --strict,test rclcpp demo --strict,combinations --count 1,systemd --restarts 1,sim --faults,arm64";
-
-    #[test]
-    fn released_command_lines_still_work() {
-        for line in RELEASED.split(',') {
-            let parsed = Cli::try_parse_from(std::iter::once("xtask").chain(line.split_whitespace()));
-            assert!(parsed.is_ok(), "{line}: {}", parsed.err().map(|e| e.to_string()).unwrap_or_default());
-        }
-    }
 
     #[test]
     fn each_command_that_is_not_hidden_is_in_one_group() {

@@ -38,7 +38,6 @@ pub const OPTIMIZED: Need = build("`shoal` and the DDS bridge, optimized", 400);
 pub const CHECKED_CRATES: Need = build("the metadata of all crates", 600);
 pub const LOOM: Need = build("the loom models", 200);
 pub const SANITIZER: Need = build("the plugin with the address sanitizer", 800);
-pub const RELEASES: Need = build("older releases", 1200);
 pub const NETWORKS: Need = packages(&["iproute2", "nftables", "procps", "cyclonedds-dev", "cyclonedds-tools"], 50);
 pub const SYSTEMD: Need = packages(&["systemd", "dbus", "libpam-systemd"], 50);
 pub const DESKTOP: Need = build("the /tmp of a stand-in for a desktop", 100);

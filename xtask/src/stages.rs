@@ -9,14 +9,13 @@ use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::needs::{
     ALL_CRATES, CHECKED_CRATES, DEBIAN, DEBUGGER, DESKTOP, DOCKER, KILTED, LINTERS, LINTERS_RUST, LOOM, MDBOOK, MUJOCO,
-    NETWORKS, Need, OLDEST_RUST, OPTIMIZED, PACKAGING, QEMU, READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD,
-    VALGRIND,
+    NETWORKS, Need, OLDEST_RUST, OPTIMIZED, PACKAGING, QEMU, READERS, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND,
 };
 use crate::prefix::Distro;
 use crate::run::Failure;
 use crate::{
-    capi, cases, checks, combinations, containers, hosts, instructions, lint, loom, mixed, package, paths, rust_tests,
-    scale, sim, storm, suites, vm,
+    capi, cases, checks, combinations, containers, hosts, instructions, lint, loom, package, paths, rust_tests, scale,
+    sim, storm, suites, vm,
 };
 use std::process::Command;
 use std::time::Duration;
@@ -93,7 +92,6 @@ pub const STAGES: &[Stage] = &[
     tests("stops", Set::Tests, &[], suites::stops_jobs),
     tests("packages", Set::Tests, &[PACKAGING, KILTED, OPTIMIZED, ALL_CRATES], packages).full_only(),
     tests("scale", Set::Tests, &[RUST_TESTS, ALL_CRATES], scale::jobs).full_only(),
-    tests("mixed", Set::Tests, &[RELEASES, READERS], mixed::jobs).full_only(),
     tests("kilted", Set::Tests, &[KILTED, OPTIMIZED, ALL_CRATES, NETWORKS], kilted).full_only(),
     tests("containers", Set::Tests, &[RUST_TESTS, ALL_CRATES, DOCKER], containers::jobs),
     tests("valgrind", Set::Checks, &[VALGRIND], valgrind),

@@ -3,9 +3,8 @@
 //! A run first prints what its stages install, and never retries a test. With `--strict`, a skip fails the run unless
 //! `.ci/allowed-skips.txt` lists it. On Humble, the Rust tests, the C programs and most cases are skipped.
 //!
-//! The tests use an optimized plugin, except in the stage `mixed` without `--long`. `shoal` and the DDS bridge are
-//! optimized in a run with the stage `packages` or `kilted`, or with `--long`. The Zenoh bridge is optimized with
-//! `--long`.
+//! The tests use an optimized plugin. `shoal` and the DDS bridge are optimized in a run with the stage `packages` or
+//! `kilted`, or with `--long`. The Zenoh bridge is optimized with `--long`.
 
 use crate::built::{Built, Plan, Size};
 use crate::counts::Counts;
@@ -35,7 +34,7 @@ pub struct Args {
     /// Run what .ci/run does: also loom, the linters, containers, and a fixed sample of the large stages
     #[arg(long, conflicts_with_all = ["quick", "all", "others", "long"])]
     gate: bool,
-    /// Run what .ci/full does: all tests of those stages, and also packages, older releases and a new Debian
+    /// Run what .ci/full does: all tests of those stages, and also packages and a new Debian
     #[arg(long)]
     all: bool,
     /// Run the stages of --all except the default ones
@@ -184,8 +183,8 @@ mod tests {
         assert_eq!(chosen("test")?, chosen("test --quick")?);
         assert_eq!(chosen("test --all")?, [chosen("test")?, chosen("test --others")?].concat());
         assert!(chosen("test --long")?.contains(&"asan") && !chosen("test --all")?.contains(&"asan"));
-        assert!(chosen("test --long")?.contains(&"mixed") && !chosen("test --long")?.contains(&"clippy"));
-        assert!(chosen("test misspelled").is_err() && chosen("test --quick mixed").is_err());
+        assert!(chosen("test --long")?.contains(&"scale") && !chosen("test --long")?.contains(&"clippy"));
+        assert!(chosen("test misspelled").is_err() && chosen("test --quick scale").is_err());
         Ok(())
     }
 

@@ -11,8 +11,7 @@
 use crate::diagnostics::version::Version;
 use crate::graph::snapshot::{Detail, Usage};
 use crate::layout::{
-    ContextState, FILE, HEADER_LEN, Header, HotCell, Identity, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, Map, PRESENCE,
-    REGISTRY_LEN,
+    ContextState, FILE, HEADER_LEN, Header, HotCell, Identity, LOCK, MAX_CONTEXTS, Map, PRESENCE, REGISTRY_LEN, Release,
 };
 use crate::liveness::LivenessProbe;
 use crate::membership::capability::Capabilities;
@@ -26,11 +25,6 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// The version of the shared-memory layout that this build reads and writes.
-pub const fn layout_version() -> u64 {
-    LAYOUT_VERSION
-}
 
 /// Why a domain cannot be observed.
 #[derive(Debug, thiserror::Error)]
@@ -55,18 +49,17 @@ pub enum ObserveError {
     /// The registry file cannot be read.
     #[error(transparent)]
     Open(OpenError),
-    /// The domain's nodes run another version of rmw_shoal.
+    /// The domain's nodes run on another release.
     #[error(
-        "{path} has the shared-memory layout {theirs}, but this program reads layout {ours}; {alive} of its contexts \
-         are alive. Use the program of the same release as those nodes"
+        "{path} belongs to rmw_shoal {theirs}, but this program belongs to {}; {alive} of its contexts are alive. Use \
+         the program of the same release as those nodes",
+        Release::OWN
     )]
-    Version {
+    Release {
         /// The registry file.
         path: PathBuf,
-        /// The layout version of the registry file.
-        theirs: u64,
-        /// The layout version of this program.
-        ours: u64,
+        /// The release that has created the registry file.
+        theirs: Release,
         /// How many contexts of the domain are alive. The count comes from their locks, which do not depend on the
         /// layout.
         alive: usize,
@@ -199,9 +192,9 @@ impl Observer {
         let is_linked = dir.names_file(FILE, file) && lock.is_named(&dir, LOCK);
         let path = dir.path_of(FILE);
         match view.words(0, HEADER_LEN / 8).and_then(Header::of).map(|header| header.identity()) {
-            Some(Identity::OtherVersion(theirs)) => {
+            Some(Identity::OtherRelease(theirs)) => {
                 let alive = count_live_contexts(&dir, &lock);
-                return Err(ObserveError::Version { path, theirs, ours: LAYOUT_VERSION, alive });
+                return Err(ObserveError::Release { path, theirs, alive });
             }
             Some(Identity::Ours) => {}
             _ => return Err(ObserveError::Damaged { path }),

@@ -2,7 +2,7 @@
 //! because its creator died.
 //!
 //! ```text
-//! words   0  magic   1  layout version   2  file length   3  slots | contexts << 32
+//! words   0  magic   1  release   2  file length   3  slots | contexts << 32
 //!         8  graph generation
 //!        16  slots reserved     17  contexts high   (both only grow)
 //!        24  time of the domain's last sweep, ms
@@ -19,11 +19,12 @@
 //! has locked an entry's life byte sets the entry's bit before it claims the entry, and clears the bit after it has
 //! freed the entry.
 
-use super::sizes::{HEADER_LEN, LAYOUT_VERSION, MAGIC, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH};
+use super::release::Release;
+use super::sizes::{HEADER_LEN, MAGIC, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
 const MAGIC_WORD: usize = 0;
-const VERSION_WORD: usize = 1;
+const RELEASE_WORD: usize = 1;
 const LENGTH_WORD: usize = 2;
 const SIZES_WORD: usize = 3;
 const SLOTS: usize = 16;
@@ -56,7 +57,7 @@ pub(crate) enum Identity {
     Ours,
     /// There is no magic: the process that was creating the file has died.
     Unfinished,
-    OtherVersion(u64),
+    OtherRelease(Release),
     /// The right version, but sizes that this version never writes.
     Damaged,
 }
@@ -73,7 +74,7 @@ impl<'a> Header<'a> {
     }
 
     fn seal_with<S: Strength>(&self) {
-        self.0[VERSION_WORD].store(LAYOUT_VERSION, Ordering::Relaxed);
+        self.0[RELEASE_WORD].store(Release::OWN.0, Ordering::Relaxed);
         self.0[LENGTH_WORD].store(REGISTRY_LEN as u64, Ordering::Relaxed);
         self.0[SIZES_WORD].store(SIZES, Ordering::Relaxed);
         self.0[MAGIC_WORD].store(MAGIC, S::SEALED);
@@ -84,12 +85,12 @@ impl<'a> Header<'a> {
         if self.0[MAGIC_WORD].load(Ordering::Acquire) != MAGIC {
             return Identity::Unfinished;
         }
-        let version = self.0[VERSION_WORD].load(Ordering::Relaxed);
+        let release = Release(self.0[RELEASE_WORD].load(Ordering::Relaxed));
         let sizes = (self.0[LENGTH_WORD].load(Ordering::Relaxed), self.0[SIZES_WORD].load(Ordering::Relaxed));
-        match version {
-            LAYOUT_VERSION if sizes == (REGISTRY_LEN as u64, SIZES) => Identity::Ours,
-            LAYOUT_VERSION => Identity::Damaged,
-            other => Identity::OtherVersion(other),
+        match release {
+            Release::OWN if sizes == (REGISTRY_LEN as u64, SIZES) => Identity::Ours,
+            Release::OWN => Identity::Damaged,
+            other => Identity::OtherRelease(other),
         }
     }
 

@@ -22,9 +22,8 @@ mod header;
 mod hot;
 mod known;
 mod map;
-#[cfg(all(test, not(loom)))]
-mod pinned;
 mod record;
+mod release;
 pub(crate) mod seqlock;
 mod sizes;
 mod sys;
@@ -38,9 +37,10 @@ pub use hot::HotCell;
 pub use known::{KnownCell, KnownSlot, SlotWords};
 pub(crate) use map::{Map, generation_index};
 pub use record::{Gone, Record};
+pub use release::Release;
 pub(crate) use sizes::{
-    BLOCK, CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, GENERATIONS, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK,
-    MAX_CONTEXTS, MAX_SLOTS, PRESENCE, REGISTRY_LEN, SLOT_BATCH,
+    BLOCK, CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, GENERATIONS, HEADER_LEN, HOT_LEN, LOCK, MAX_CONTEXTS, MAX_SLOTS,
+    PRESENCE, REGISTRY_LEN, SLOT_BATCH,
 };
 pub(crate) use sys::{effective_uid, exit_status, open_process, random_u64};
 pub use word::SlotState;

@@ -10,9 +10,6 @@ pub(crate) const FILE: &str = "registry";
 pub(crate) const LOCK: &str = "lock";
 /// The byte of the lock file that every process in the domain locks.
 pub(crate) const PRESENCE: u64 = 0;
-/// The version of the shared-memory layout: of the registry, the segments and everything in them. Contexts of
-/// different versions cannot share a domain, so a new feature gets a [`Capability`](crate::Capability) instead.
-pub(crate) const LAYOUT_VERSION: u64 = 11;
 /// The first word of a finished registry file.
 pub(crate) const MAGIC: u64 = u64::from_le_bytes(*b"SHOALREG");
 

@@ -5,19 +5,6 @@
 //!
 //! The oldest release does not write the word, so it may be left from the entry's previous owner. So the word also
 //! holds half of the context's id, and is valid only for the context with that id.
-//!
-//! # Extending the shared-memory layout
-//! Nodes of older releases share the domain. So move nothing, change no meaning, and keep the layout version.
-//! 1. Take a word or a bit from the reserved space in `docs/internals/formats.md`, and describe it on that page.
-//! 2. Add the new offset to `registry/src/layout/pinned.rs` or `rmw/tests/domain/layout.rs` (*unchecked*).
-//! 3. Add a `Capability` with the next bit, and list it in `RELEASED`. Peers and `shoal doctor` then see which contexts
-//!    have the feature (*unchecked*).
-//! 4. Initialize the word when its entry or slot is filled. Read the word only if `capabilities_of` reports the bit for
-//!    the word's owner. An owner that runs an older release leaves the previous owner's value in the word
-//!    (*unchecked*).
-//! 5. For a peer without the bit, switch the feature off, or refuse with an error that names the node, as
-//!    `StepError::Older` does.
-//! 6. Add a case to `tests/ros/releases.py`, and a row to `docs/deploy/upgrading.md` (*unchecked*).
 
 /// One feature that needs the cooperation of other contexts. The value is its bit, which is never reused.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]

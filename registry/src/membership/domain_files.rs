@@ -20,9 +20,7 @@
 
 use crate::diagnostics::observer::ObserveError;
 use crate::error::JoinError;
-use crate::layout::{
-    FILE, HEADER_LEN, Header, Identity, LAYOUT_VERSION, LOCK, Map, PRESENCE, REGISTRY_LEN, random_u64,
-};
+use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN, random_u64};
 use crate::membership::file_holders;
 use crate::removed_files::beacon::{self, Beacon};
 use crate::removed_files::recovery::{self, Files, Survivors};
@@ -224,10 +222,10 @@ fn check_header(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Op
         None | Some(Identity::Unfinished) => Ok(None),
         Some(Identity::Ours) => Map::open(segment).map(Some).ok_or_else(|| JoinError::Damaged { path: path() }),
         Some(Identity::Damaged) => Err(JoinError::Damaged { path: path() }),
-        // Another layout version is an error only while a live process uses it. If no other process is in the domain,
+        // Another release is an error only while a live process uses it. If no other process is in the domain,
         // the file is a leftover.
-        Some(Identity::OtherVersion(_)) if !lock.is_held_by_another(PRESENCE).unwrap_or(true) => Ok(None),
-        Some(Identity::OtherVersion(theirs)) => Err(JoinError::Version { path: path(), theirs, ours: LAYOUT_VERSION }),
+        Some(Identity::OtherRelease(_)) if !lock.is_held_by_another(PRESENCE).unwrap_or(true) => Ok(None),
+        Some(Identity::OtherRelease(theirs)) => Err(JoinError::Release { path: path(), theirs }),
     }
 }
 
@@ -296,7 +294,7 @@ pub struct AbandonedDomain {
 }
 
 impl AbandonedDomain {
-    /// Finds the domain's directory, if it exists and no process is in the domain. Works with any layout version, and
+    /// Finds the domain's directory, if it exists and no process is in the domain. Works with any release, and
     /// changes nothing.
     ///
     /// # Errors

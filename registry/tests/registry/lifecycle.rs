@@ -185,21 +185,22 @@ fn leftovers_of_any_version_are_wiped_by_the_first_one_in() {
 }
 
 #[test]
-fn a_living_domain_of_another_layout_version_is_refused() {
+fn a_living_domain_of_another_release_is_refused() {
     use std::os::unix::fs::FileExt;
     watchdog(60);
     let root = Root::new();
     let a = root.join();
     let path = a.dir().path().join("registry");
     let file = std::fs::File::options().write(true).open(&path).expect("open");
-    file.write_all_at(&99u64.to_le_bytes(), 8).expect("write");
-    let e = Registry::join(&options(root.path())).err().expect("other version");
-    let own = shoal_registry::layout_version();
-    assert!(matches!(e, JoinError::Version { theirs: 99, ours, .. } if ours == own), "{e}");
-    // The same must hold when the other version's file is too short for our layout.
+    let refusal = |word: u64| {
+        file.write_all_at(&word.to_le_bytes(), 8).expect("write");
+        Registry::join(&options(root.path())).err().expect("another release").to_string()
+    };
+    let own = env!("CARGO_PKG_VERSION");
+    assert!(refusal(11).contains(&format!("rmw_shoal 0.6.0 or older, but this process runs on {own}.")));
+    // The same must hold when the other release's file is too short for our layout.
     file.set_len(4096).expect("shrink");
-    let e = Registry::join(&options(root.path())).err().expect("other version");
-    assert!(matches!(e, JoinError::Version { theirs: 99, .. }), "{e}");
+    assert!(refusal(91_203).contains(&format!("rmw_shoal 9.12.3, but this process runs on {own}.")));
     // The refused process has removed nothing. Do not use `a` from here on: its file was truncated.
     assert!(path.exists());
     std::mem::forget(a);

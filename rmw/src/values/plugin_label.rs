@@ -1,7 +1,7 @@
-//! The label of the plugin. It shows for which ROS 2 distribution the plugin was built, and which version of the shared
-//! memory it uses. Tools find it in the plugin's file, without loading the plugin.
+//! The label of the plugin. It shows for which ROS 2 distribution the plugin was built, and to which release it
+//! belongs. Tools find it in the plugin's file, without loading the plugin.
 
-use shoal_registry::layout_version;
+use shoal_registry::Release;
 
 /// The bytes by which the label is found.
 const MAGIC: [u8; 16] = *b"\x7frmw_shoal label";
@@ -13,7 +13,7 @@ pub struct Label {
     magic: [u8; 16],
     /// The name of the distribution, padded with zeros.
     distribution: [u8; 16],
-    layout: [u8; 8],
+    release: [u8; 8],
 }
 
 impl Label {
@@ -25,11 +25,10 @@ impl Label {
             padded[i] = name[i];
             i += 1;
         }
-        Self { magic: MAGIC, distribution: padded, layout: layout_version().to_le_bytes() }
+        Self { magic: MAGIC, distribution: padded, release: Release::OWN.0.to_le_bytes() }
     }
 
-    /// Finds the label in the content of a file. `None` if the file is not this plugin, or is a version without a
-    /// label.
+    /// Finds the label in the content of a file. `None` if the file is not this plugin.
     pub fn find(file: &[u8]) -> Option<Self> {
         let candidates =
             file.windows(size_of::<Self>()).filter(|bytes| bytes[0] == MAGIC[0] && bytes.starts_with(&MAGIC));
@@ -37,15 +36,15 @@ impl Label {
     }
 
     fn read(bytes: &[u8]) -> Self {
-        let mut label = Self { magic: MAGIC, distribution: [0; 16], layout: [0; 8] };
+        let mut label = Self { magic: MAGIC, distribution: [0; 16], release: [0; 8] };
         label.distribution.copy_from_slice(&bytes[16..32]);
-        label.layout.copy_from_slice(&bytes[32..40]);
+        label.release.copy_from_slice(&bytes[32..40]);
         label
     }
 
     /// The label as it is in the file.
     pub fn to_bytes(&self) -> Vec<u8> {
-        [&self.magic[..], &self.distribution, &self.layout].concat()
+        [&self.magic[..], &self.distribution, &self.release].concat()
     }
 
     /// The name of the distribution.
@@ -54,9 +53,9 @@ impl Label {
         String::from_utf8_lossy(&name).into_owned()
     }
 
-    /// The layout version of the plugin's shared memory.
-    pub fn layout(&self) -> u64 {
-        u64::from_le_bytes(self.layout)
+    /// The release of the plugin.
+    pub fn release(&self) -> Release {
+        Release(u64::from_le_bytes(self.release))
     }
 }
 
@@ -69,7 +68,7 @@ mod tests {
         let label = Label::new("jazzy");
         let file = [&b"\x7fELF and more"[..], &MAGIC, &[0; 40], &label.to_bytes()].concat();
         let found = Label::find(&file).expect("a label");
-        assert_eq!((found.distribution().as_str(), found.layout()), ("jazzy", layout_version()));
+        assert_eq!((found.distribution().as_str(), found.release()), ("jazzy", Release::OWN));
         assert_eq!(Label::find(&file[..80]), None);
         assert_eq!(Label::find(b""), None);
     }

@@ -1,6 +1,5 @@
 //! Domains: which processes meet, and what is left of those that leave.
 
-mod layout;
 mod leaving;
 mod no_discovery;
 mod observed;

@@ -247,8 +247,8 @@ def shoal_names_nodes_of_another_version(t: Any) -> None:
     domain = os.path.join(t.shm, f"shoal-{os.geteuid()}", os.environ["ROS_DOMAIN_ID"])
     with open(os.path.join(domain, "registry"), "r+b", buffering=0) as registry:
         registry.seek(8)
-        registry.write((7).to_bytes(8, "little"))
-    words = ["run on another version of rmw_shoal", f"process {up.pid} ", "librmw_shoal.so",
+        registry.write((90_100).to_bytes(8, "little"))
+    words = ["run on rmw_shoal 9.1.0", f"process {up.pid} ", "librmw_shoal.so",
              "start them again with the same librmw_shoal.so"]
     t.note(check_doctor(t, ["wrong", *words]))
     check_opening(t, ["why", "/chatter"], ["No: ", *words])

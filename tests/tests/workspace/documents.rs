@@ -86,17 +86,6 @@ fn paths_that_are_named_exist() {
     }
 }
 
-#[test]
-fn the_formats_are_those_of_the_layout_version_in_the_code() {
-    let code = text_of(Path::new("registry/src/layout/sizes.rs"));
-    let version = code.split("const LAYOUT_VERSION: u64 = ").nth(1).and_then(|rest| rest.split(';').next());
-    let said = format!("Layout version {},", version.expect("the version"));
-    assert!(
-        text_of(Path::new("docs/internals/formats.md")).contains(&said),
-        "docs/internals/formats.md does not say '{said}': bring it up to date"
-    );
-}
-
 /// A person who follows a sample through the code opens each file of the table, in order. The files and functions must
 /// exist.
 #[test]

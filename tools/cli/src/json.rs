@@ -4,13 +4,13 @@ use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{Snapshot, full_name, owner};
 use crate::format::{self, life};
 use serde_json::{Value, json};
-use shoal_registry::{Detail, Kind, Qos, SlotId, layout_version};
+use shoal_registry::{Detail, Kind, Qos, Release, SlotId};
 use std::collections::HashMap;
 
 /// The JSON for a domain without contexts.
 pub fn nobody(domain: &str) -> Value {
     json!({
-        "domain": domain, "layout": layout_version(), "contexts": [], "nodes": [], "endpoints": [],
+        "domain": domain, "layout": Release::OWN.0, "contexts": [], "nodes": [], "endpoints": [],
         "left_by_the_dead": [], "copied": [],
     })
 }
@@ -29,7 +29,7 @@ pub fn snapshot(s: &Snapshot) -> Value {
     json!({
         "domain": s.domain,
         "path": s.path,
-        "layout": layout_version(),
+        "layout": Release::OWN.0,
         "generation": s.generation,
         "bytes": s.memory,
         "slots": {"used": s.usage.slots, "reserved": s.usage.slots_reserved},

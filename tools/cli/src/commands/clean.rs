@@ -59,7 +59,7 @@ fn clean_domain(location: &DomainLocation, domain: &str, dry_run: bool) -> Resul
     match Observer::open(&location.root, location.access, domain) {
         Ok(observer) => reap(location, &observer, domain, dry_run),
         Err(ObserveError::Nobody { .. }) => Ok(Vec::new()),
-        Err(other @ ObserveError::Version { .. }) => Ok(vec![format!("domain {domain}: not changed: {other}")]),
+        Err(other @ ObserveError::Release { .. }) => Ok(vec![format!("domain {domain}: not changed: {other}")]),
         Err(e) => Err(e.into()),
     }
 }

@@ -9,7 +9,7 @@ use crate::diagnosis::observe::{Snapshot, full_name, owner};
 use crate::format::{self, Side, Table, bytes, count, fit, life};
 use crate::problem::Problem;
 use crate::{json, place, selection};
-use shoal_registry::{ContextLife, Detail, Kind, ObserveError, SlotId, layout_version};
+use shoal_registry::{ContextLife, Detail, Kind, ObserveError, Release, SlotId};
 use shoal_rmw::action_names::{SEND_GOAL, action_of, is_part, strip_part};
 use std::collections::{BTreeSet, HashMap};
 use std::io::Write;
@@ -109,7 +109,7 @@ impl Listing<'_> {
             count(snapshot.live.len() - nodes, "endpoint"),
             format!("{} of shared memory", bytes(snapshot.memory)),
         ];
-        let first = format!("domain {}   {}   layout {}", snapshot.domain, snapshot.path.display(), layout_version());
+        let first = format!("domain {}   {}   rmw_shoal {}", snapshot.domain, snapshot.path.display(), Release::OWN);
         vec![fit(&first, width), fit(&parts.join(", "), width)]
     }
 

@@ -177,7 +177,7 @@ fn a_stock_desktop_is_healthy_and_gets_a_note_about_logind() {
 }
 
 #[test]
-fn another_layout_is_named_and_left_alone() {
+fn another_release_is_named_and_left_alone() {
     let root = Root::new();
     let peer = Peer::start(&root, "talker");
     let registry = std::fs::OpenOptions::new().write(true).open(root.domain().join("registry")).expect("the registry");
@@ -186,11 +186,11 @@ fn another_layout_is_named_and_left_alone() {
         let out = root.shoal(command);
         let said = String::from_utf8_lossy(&out.stderr).into_owned();
         assert_eq!(out.status.code(), Some(2), "{said}");
-        assert!(said.contains("layout 99") && said.contains("1 of its contexts are alive"), "{said}");
+        assert!(said.contains("rmw_shoal 0.6.0 or older") && said.contains("1 of its contexts are alive"), "{said}");
     }
     let doctor = root.shoal(&["doctor", "--json"]);
     assert_eq!(doctor.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&doctor.stdout).contains("layout 99"));
+    assert!(String::from_utf8_lossy(&doctor.stdout).contains("rmw_shoal 0.6.0 or older"));
     assert!(root.text(&["clean"]).contains("not changed"));
     drop(peer);
     root.lines(&["clean"]);

@@ -3,7 +3,7 @@
 use crate::diagnosis::cause::isolation::has_nodes;
 use crate::diagnosis::finding::{Cause, Finding, note, ok, wrong};
 use crate::diagnosis::observe::{Host, Process, is_ros2_daemon};
-use shoal_registry::layout_version;
+use shoal_registry::Release;
 use shoal_rmw::Label;
 use std::path::{Path, PathBuf};
 
@@ -82,7 +82,7 @@ fn other_middleware(rmw: Option<&str>) -> Finding {
     note(what, "export RMW_IMPLEMENTATION=rmw_shoal").cause(Cause::OtherMiddleware)
 }
 
-/// Checks the build label inside the plugin's file against the shell's ROS distribution and our layout version.
+/// Checks the build label inside the plugin's file against the shell's ROS distribution and our release.
 fn check_label(path: &Path, distribution: &str) -> Finding {
     let shown = path.display();
     let file = match std::fs::read(path) {
@@ -101,7 +101,7 @@ fn check_label(path: &Path, distribution: &str) -> Finding {
             wrong(what, format!("cargo xtask build {distribution}, and put that copy into LD_LIBRARY_PATH"))
                 .cause(Cause::PluginDistribution)
         }
-        Some(label) if label.layout() == layout_version() => ok(format!("{shown} fits ROS 2 {distribution}")),
+        Some(label) if label.release() == Release::OWN => ok(format!("{shown} fits ROS 2 {distribution}")),
         _ => {
             let what = format!("{shown} and this program are of different versions: their nodes do not meet");
             wrong(what, "build and install both from one release: cargo xtask build").cause(Cause::PluginVersion)

@@ -4,7 +4,7 @@ use super::Cause;
 use crate::diagnosis::finding::{Finding, Level, note, ok, wrong};
 use crate::diagnosis::observe::{Process, Snapshot, full_name};
 use crate::format::{count, distinct, list};
-use shoal_registry::{Capability, Detail, ObserveError, Version};
+use shoal_registry::{Capability, Detail, ObserveError, Release, Version};
 use shoal_rmw::tools::remote_identity;
 use shoal_shm::segment::DirError;
 use std::collections::BTreeMap;
@@ -60,8 +60,8 @@ pub fn older(snapshot: &Snapshot) -> Option<Finding> {
 /// A finding on why a domain of this user or group cannot be read.
 pub fn unreadable(domain: &str, e: &ObserveError, processes: &[Process]) -> Finding {
     let advice = match e {
-        ObserveError::Version { path, theirs, ours, alive } => {
-            return other_layout(domain, path, *alive, [*theirs, *ours], processes);
+        ObserveError::Release { path, theirs, alive } => {
+            return other_release(domain, path, *alive, *theirs, processes);
         }
         ObserveError::Dir(DirError::Mode { .. } | DirError::NotOwner { .. } | DirError::Symlink { .. }) => {
             "remove it if none of your nodes uses it: nodes refuse files that other users could have changed"
@@ -71,8 +71,8 @@ pub fn unreadable(domain: &str, e: &ObserveError, processes: &[Process]) -> Find
     wrong(format!("domain {domain}: {e}"), advice).cause(Cause::Unreadable)
 }
 
-/// A finding that names the processes of a domain whose shared memory has another layout version.
-fn other_layout(domain: &str, registry: &Path, alive: usize, versions: [u64; 2], processes: &[Process]) -> Finding {
+/// A finding that names the processes of a domain that runs on another release.
+fn other_release(domain: &str, registry: &Path, alive: usize, theirs: Release, processes: &[Process]) -> Finding {
     let members: Vec<&Process> = processes.iter().filter(|p| p.domains().any(|path| path == registry)).collect();
     let described = |process: &&Process| {
         let plugin = process.plugin.as_ref().map(|path| format!(", {}", path.display())).unwrap_or_default();
@@ -80,10 +80,9 @@ fn other_layout(domain: &str, registry: &Path, alive: usize, versions: [u64; 2],
     };
     let named: Vec<String> = members.iter().map(described).collect();
     let who = if named.is_empty() { count(alive, "process") } else { format!("process {}", list(&named)) };
-    let [theirs, ours] = versions;
     let what = format!(
-        "the nodes of domain {domain} run on another version of rmw_shoal, so nodes of this version cannot join them: \
-         {who} (layout {theirs}, ours is layout {ours})"
+        "the nodes of domain {domain} run on rmw_shoal {theirs}, so nodes of {} cannot join them: {who}",
+        Release::OWN
     );
     let stop = match members.first() {
         Some(process) => format!("stop them (kill {}), and start them again", process.pid),
