@@ -6,8 +6,8 @@ use std::sync::Arc;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use shoal_rmw::cdr::{Extent, Field, Kind, Layout, Plan};
 use shoal_rmw::{
-    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Encapsulation, Node, Outgoing, Publisher, Qos, Subscription,
-    SubscriptionOptions, TypeHash, TypeInfo,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Encapsulation, Node, Outgoing, Publisher, Qos, Reach, Scope,
+    Subscription, SubscriptionOptions, TypeHash, TypeInfo,
 };
 use shoal_shm::arena::Arena;
 use shoal_shm::doorbell::Doorbell;
@@ -91,8 +91,7 @@ struct Pair {
 
 impl Pair {
     fn new() -> Pair {
-        let discovery = Discovery::Off;
-        let options = ContextOptions { domain_id: 0, enclave: "/".into(), discovery, security_enforced: false };
+        let options = ContextOptions { scope: Scope::Node(Reach::Off), ..ContextOptions::new(0) };
         let context = Context::new(options).expect("a context");
         let node = Node::new(&context, "bench", "/").expect("a node");
         let ty = || TypeInfo {

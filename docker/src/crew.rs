@@ -57,7 +57,7 @@ fn start(options: &Options, node: usize) -> Result<Child> {
     let program = at("this program's path", std::env::current_exe())?;
     let mut command = Command::new(program);
     command.args(["node", &options.name, "--node", &node.to_string(), "--nodes", &options.nodes.to_string()]);
-    // The nodes use ROS's default range. One that is limited to localhost would warn of the bridge.
+    // The nodes use ROS's default range. The bridge would not carry one that is limited to localhost.
     command.env("SHOAL_BENCH_DISCOVERY_RANGE", "SUBNET");
     at("starting a node", command.stdin(Stdio::piped()).spawn())
 }

@@ -48,6 +48,7 @@ pub use matching::qos;
 pub use matching::qos::{
     Durability, History, KEEP_ALL_DEPTH, Liveliness, PolicyKind, Qos, Reliability, SERVICE_DEPTH, qos_compatible,
 };
+pub use matching::scope::{Reach, Scope};
 pub use membership::capability::{Capabilities, Capability};
 pub use membership::domain_files::{AbandonedDomain, JoinOptions};
 pub use memory::closed_writers::Lingering;

@@ -6,14 +6,16 @@
 use crate::diagnostics::loss_cause::LossCause;
 use crate::diagnostics::reader_stats::Skips;
 use crate::error::JoinError;
-use crate::graph::entity::SlotId;
-use crate::graph::lookup::Graph;
+use crate::graph::entity::{Kind, SlotId};
+use crate::graph::lookup::{Found, Graph};
 use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
 use crate::layout::{
     BLOCK, ContextEntry, ContextState, KnownSlot, Map, SlotWords, effective_uid, open_process, random_u64,
 };
 use crate::liveness::{LivenessLock, LivenessProbe};
+use crate::matching::hash::TopicHash;
+use crate::matching::scope::Scope;
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
 use crate::memory::hazards::HazardScan;
@@ -60,6 +62,7 @@ pub struct Registry {
     pub(crate) index: u16,
     pub(crate) incarnation: u16,
     pub(crate) id: u64,
+    scope: Scope,
     /// What `fork_generation` returned when the context joined. In a forked child it returns another number.
     fork: u32,
     /// Lets one thread of the process reap at a time: the kernel's lock does not distinguish threads.
@@ -80,7 +83,11 @@ const NO_ENTRY: u16 = u16::MAX;
 impl Registry {
     /// A member that holds the domain's files, but has no entry in the context table yet. `fork` is what
     /// `fork_generation` returned before the process took the domain's lock.
-    pub(crate) fn without_entry(Entered { dir, lock, map, beacon, arrival }: Entered, fork: u32) -> Registry {
+    pub(crate) fn without_entry(
+        Entered { dir, lock, map, beacon, arrival }: Entered,
+        scope: Scope,
+        fork: u32,
+    ) -> Registry {
         Registry {
             hazards: HazardTable::new(&[]),
             turn_cell: None,
@@ -96,6 +103,7 @@ impl Registry {
             index: NO_ENTRY,
             incarnation: 0,
             id: 0,
+            scope,
             fork,
             reaping: Mutex::new(()),
             removals: Removals::default(),
@@ -173,6 +181,29 @@ impl Registry {
     #[inline]
     pub fn graph(&self) -> Graph<'_> {
         Graph { map: &self.map, index: &self.topic_index }
+    }
+
+    /// The scope with which this context has joined.
+    #[inline]
+    pub fn scope(&self) -> Scope {
+        self.scope
+    }
+
+    /// Whether this context [sees](Scope::sees) an endpoint.
+    #[inline]
+    pub fn sees(&self, found: &Found<'_>) -> bool {
+        self.scope.sees(found.hot.qos().scope())
+    }
+
+    /// Like [`Graph::for_each_matching`], for the endpoints that this context [sees](Self::sees). Endpoints search for
+    /// their peers this way. A process that cleans up or evicts for other contexts searches the whole graph.
+    #[inline]
+    pub fn for_each_peer(&self, kind: Kind, topic: TopicHash, match_key: u64, mut f: impl FnMut(Found<'_>)) {
+        self.graph().for_each_matching(kind, topic, match_key, &mut |found| {
+            if self.sees(&found) {
+                f(found);
+            }
+        });
     }
 
     /// The words of the slots that the caller has found before.

@@ -29,7 +29,6 @@ pub use domain::callbacks::interface::Callback;
 pub use domain::context::{Context, ContextOptions};
 pub use domain::graph;
 pub use domain::matching::{FindType, describe_process};
-pub use domain::place::Discovery;
 #[doc(hidden)]
 pub use domain::wakeup::adaptive_spin::sleep_at_once;
 pub use entities::client::Client;
@@ -54,7 +53,7 @@ pub use reading::loan::{Copier, Held, Holder};
 pub use shoal_message::{CDR_LITTLE_ENDIAN, Encapsulation, Incoming, Key, KeyFields, cdr, filter};
 pub use shoal_registry::{
     ArrayUse, Detail, Durability, Ending, Gid, History, KEEP_ALL_DEPTH, Kind, Liveliness, LossCause, PolicyKind, Qos,
-    Reliability, SlotState, TypeHash, qos_compatible,
+    Reach, Reliability, Scope, SlotState, TypeHash, qos_compatible,
 };
 pub use shoal_shm::background;
 pub use shoal_shm::futex::Deadline;
@@ -65,7 +64,7 @@ pub use shoal_shm::segment::Snapshot;
 pub use shoal_shm::sync::{Mutex, MutexGuard, SelfDeadlock};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
 pub use values::action_names;
-pub use values::config::ignored;
+pub use values::config::{discovery, ignored};
 pub use values::error::{Error, ErrorKind, Result};
 pub use values::machine;
 pub use values::messages::{

@@ -18,7 +18,7 @@ pub use crate::domain::matching::{
 pub use crate::domain::memory::peer_mappings::{PeerMemory, Peers};
 pub use crate::domain::neighbours;
 pub use crate::domain::notes::read_note;
-pub use crate::domain::place::{DomainLocation, domain_id};
+pub use crate::domain::place::{DomainLocation, DomainName, domain_id};
 pub use crate::values::clock::wall_at;
 pub use crate::values::config::file::{configured_journals, configured_qos};
 pub use crate::values::config::qos::QosOverride;

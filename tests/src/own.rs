@@ -1,8 +1,6 @@
 //! Gives a test program a domain of its own, with small helpers for its processes.
 
-use shoal_rmw::{
-    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Encapsulation, Incoming, Node, Outgoing, Result,
-};
+use shoal_rmw::{CDR_LITTLE_ENDIAN, Context, ContextOptions, Encapsulation, Incoming, Node, Outgoing, Result};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::ExitCode;
@@ -33,8 +31,7 @@ pub fn shared_memory(root: &Path) -> u64 {
 /// # Errors
 /// The domain cannot be joined.
 pub fn join(name: &str) -> Result<(Arc<Context>, Arc<Node>)> {
-    let discovery = Discovery::SystemDefault;
-    let options = ContextOptions { domain_id: 0, enclave: "/".into(), discovery, security_enforced: false };
+    let options = ContextOptions::new(0);
     let context = Context::new(options)?;
     let node = Node::new(&context, name, "/")?;
     Ok((context, node))

@@ -30,9 +30,6 @@ BUILT_ELSEWHERE: dict[tuple[str, str], list[tuple[str, str]]] = {
         ("rmw/src/reading/data_reader/rejoining.rs", "fn warn_of_short_history"),
     ],
     ("rmw/src/domain/matching.rs", '"{warning}"'): [("rmw/src/domain/matching.rs", "Some(format!(")],
-    ("rmw/src/domain/neighbours/localhost.rs", '"{}: {HOW_TO_ISOLATE}"'): [
-        ("rmw/src/domain/neighbours/localhost.rs", "fn warning"),
-    ],
     ("rmw/src/reading/data_reader/orphaned_journals.rs", '"{}", unreadable('): [
         ("rmw/src/reading/data_reader/orphaned_journals.rs", "let unreadable"),
     ],

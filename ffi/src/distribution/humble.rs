@@ -1,7 +1,7 @@
 //! The functions of `since_jazzy.rs` for Humble, which has neither type hashes nor discovery options.
 
 use shoal_message::TypeHash;
-use shoal_rmw::Discovery;
+use shoal_rmw::discovery::DiscoveryRange;
 
 use crate::boundary::Failure;
 use crate::sys::{self, rcutils_allocator_t, rmw_init_options_t, rmw_ret_t};
@@ -39,9 +39,9 @@ pub fn service_messages(_: &sys::rosidl_service_type_support_t) -> [*const sys::
 pub fn report_hash(_: &mut sys::rmw_topic_endpoint_info_t, _: TypeHash) {}
 
 /// What `ROS_LOCALHOST_ONLY` asks for.
-pub fn discovery(options: &rmw_init_options_t) -> Result<Discovery, Failure> {
+pub fn discovery(options: &rmw_init_options_t) -> Result<DiscoveryRange, Failure> {
     let is_local = options.localhost_only == sys::RMW_LOCALHOST_ONLY_ENABLED;
-    Ok(if is_local { Discovery::Localhost } else { Discovery::SystemDefault })
+    Ok(if is_local { DiscoveryRange::Localhost } else { DiscoveryRange::SystemDefault })
 }
 
 pub fn static_peers(_: &rmw_init_options_t) -> Vec<String> {

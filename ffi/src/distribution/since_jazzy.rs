@@ -4,7 +4,7 @@
 use std::ffi::{CStr, c_void};
 
 use shoal_message::TypeHash;
-use shoal_rmw::Discovery;
+use shoal_rmw::discovery::DiscoveryRange;
 
 use super::identity::symbol;
 use crate::boundary::Failure;
@@ -49,12 +49,12 @@ pub fn report_hash(endpoint: &mut sys::rmw_topic_endpoint_info_t, hash: TypeHash
 }
 
 /// The discovery range that the options request.
-pub fn discovery(options: &rmw_init_options_t) -> Result<Discovery, Failure> {
+pub fn discovery(options: &rmw_init_options_t) -> Result<DiscoveryRange, Failure> {
     match options.discovery_options.automatic_discovery_range {
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_OFF => Ok(Discovery::Off),
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST => Ok(Discovery::Localhost),
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SUBNET => Ok(Discovery::Subnet),
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SYSTEM_DEFAULT => Ok(Discovery::SystemDefault),
+        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_OFF => Ok(DiscoveryRange::Off),
+        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST => Ok(DiscoveryRange::Localhost),
+        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SUBNET => Ok(DiscoveryRange::Subnet),
+        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SYSTEM_DEFAULT => Ok(DiscoveryRange::SystemDefault),
         other => Err(Failure::invalid(format!(
             "options has automatic_discovery_range {other}; set it to OFF, LOCALHOST, SUBNET or SYSTEM_DEFAULT"
         ))),

@@ -3,7 +3,8 @@
 //! `rmw_shutdown` may run in a signal handler or on a signal thread while other threads use the context. So it normally
 //! only stops calls and waits, and the entities are destroyed later, by `rmw_context_fini` or at exit.
 
-use shoal_rmw::{Context, ContextOptions, Deadline, describe_process, ignored};
+use shoal_rmw::discovery::Discovery;
+use shoal_rmw::{Context, ContextOptions, Deadline, Scope, describe_process, ignored};
 
 use super::init_options::{DEFAULT_DOMAIN, check as check_options, duplicate, release};
 use crate::boundary::{Failure, In, InOut, exports};
@@ -26,6 +27,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     context.pointer()?;
     let options = check_options(options)?;
     check_unused(context)?;
+    refuse_security(&options.security_options)?;
     let domain_id = match options.domain_id {
         DEFAULT_DOMAIN => 0,
         chosen => chosen,
@@ -50,10 +52,21 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     })
 }
 
+/// Refuses a context that DDS would have secured. rcl passes a folder only if it has found the enclave's keys.
+fn refuse_security(options: &sys::rmw_security_options_t) -> Result<(), Failure> {
+    if options.security_root_path.is_null() && options.enforce_security != sys::RMW_SECURITY_ENFORCEMENT_ENFORCE {
+        return Ok(());
+    }
+    Err(Failure::from(shoal_rmw::Error::Other(
+        "this node is configured for ROS 2 security, but rmw_shoal does not encrypt or authenticate. Unset \
+         ROS_SECURITY_ENABLE for the nodes, and set it only for `shoal bridge --dds`; or choose another RMW"
+            .into(),
+    )))
+}
+
 /// Warns of everything that the options or the environment ask for, and that this middleware does not do.
 fn warn_of_ignored(options: &sys::rmw_init_options_t) {
-    // rcl passes a folder only if it has found the enclave's keys.
-    if !options.security_options.security_root_path.is_null() || ignored::asks_for_security() {
+    if ignored::asks_for_security() {
         log::warn(ignored::UNSECURED);
     }
     let peers = distribution::static_peers(options).join(", ");
@@ -76,11 +89,11 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
     // SAFETY: NULL, or a string that the options own.
     let enclave = unsafe { options.enclave.as_ref().map(|start| std::ffi::CStr::from_ptr(start)) };
     let enclave = enclave.ok_or_else(|| Failure::invalid("options has no enclave; set one (\"/\" if you use none)"))?;
+    let discovery = Discovery::of_node(distribution::discovery(options)?, distribution::static_peers(options));
     Ok(ContextOptions {
         domain_id,
         enclave: enclave.to_string_lossy().into_owned(),
-        discovery: distribution::discovery(options)?,
-        security_enforced: options.security_options.enforce_security == sys::RMW_SECURITY_ENFORCEMENT_ENFORCE,
+        scope: Scope::Node(discovery.reach()),
     })
 }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::common::{World, a_day, options_of_role};
 use rmw_shoal::sys;
 use shoal_client::Deaths;
-use shoal_rmw::{Context, ContextOptions, Discovery, ForkSafe};
+use shoal_rmw::{Context, ContextOptions, ForkSafe};
 use shoal_test_fixtures::when_asleep;
 use shoal_test_support::{TempDir, isolated, role, run, watchdog};
 
@@ -203,8 +203,7 @@ fn deaths_of(name: &str) -> Vec<String> {
     // SAFETY: the test has a process of its own, whose other threads use only `std::env`, which locks.
     unsafe { std::env::set_var("SHOAL_DIR", root.path()) };
     let domain_id = options_of_role(Some(c"/")).domain_id;
-    let options =
-        ContextOptions { domain_id, enclave: "/".into(), discovery: Discovery::Localhost, security_enforced: false };
+    let options = ContextOptions::new(domain_id);
     let (observer, mut deaths) = (Context::new(options).expect("a context"), Deaths::default());
     deaths.check_graph(&observer).expect("the context lives");
     assert_eq!(role(name).output().expect("the role starts").status.code(), Some(1));
@@ -263,9 +262,8 @@ fn creates_nodes_in_many_threads() {
 fn a_shutdown_keeps_a_node_in_the_graph_unless_other_processes_wait_for_its_endpoints() {
     for (reads_streams, expected) in [(false, 1), (true, 0)] {
         let mut world = World::new();
-        let discovery = Discovery::Localhost;
         let domain_id = world.context.actual_domain_id;
-        let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
+        let options = ContextOptions::new(domain_id);
         let observer = Context::new(options).expect("a context");
         let subscription = world.subscription(c"/t");
         // SAFETY: live handles, and out-parameters that live across the calls.

@@ -93,7 +93,13 @@ impl Map {
             _ => return None,
         };
         let (source, hot) = (self.detail(index)?, self.hot(index)?);
-        let copied = Copied { word, words: DetailWords::copy(source), owner: hot.owner(), ctx_id: hot.ctx_id() };
+        let copied = Copied {
+            word,
+            words: DetailWords::copy(source),
+            owner: hot.owner(),
+            ctx_id: hot.ctx_id(),
+            scope: hot.qos().scope(),
+        };
         let has_taken = word.kind() == Some(Kind::Subscription) && self.record(index)?.newest() > 0;
         // ORDERING(registry.slot): Acquire; pairs with `claimed`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.

@@ -241,7 +241,7 @@ impl<'a> Slots<'a> {
             let key = match_key(r.name, r.type_name, &r.type_hash);
             hot.reset(
                 key,
-                HotQos::pack(&r.qos).with_flags(r.flags),
+                HotQos::pack(&r.qos).with_flags(r.flags).with_scope(self.registry.scope()),
                 (self.registry.index, r.endpoint),
                 self.registry.id,
             );

@@ -9,6 +9,7 @@ use crate::graph::identity::{Gid, TypeHash};
 use crate::layout::{ContextState, DetailWords, Map, SlotState, Word, seqlock};
 use crate::matching::hot_qos::{FLAG_PASSIVE, FLAG_REMOTE};
 use crate::matching::qos::Qos;
+use crate::matching::scope::Scope;
 use shoal_shm::sync::Ordering;
 
 /// An owned copy of everything that a node or endpoint has registered.
@@ -40,6 +41,8 @@ pub struct Detail {
     pub gid: Gid,
     /// The caller's flags, as registered.
     pub flags: u64,
+    /// The scope of the owning context.
+    pub scope: Scope,
 }
 
 impl Detail {
@@ -83,6 +86,7 @@ pub(crate) struct Copied {
     pub(crate) words: DetailWords,
     pub(crate) owner: (u16, u32),
     pub(crate) ctx_id: u64,
+    pub(crate) scope: Scope,
 }
 
 impl Map {
@@ -110,9 +114,11 @@ impl Map {
     pub(crate) fn copy(&self, index: u32) -> Option<Copied> {
         let cell = self.cell(index)?;
         let (source, hot) = (self.detail(index)?, self.hot(index)?);
-        let (word, (words, owner, ctx_id)) =
-            seqlock::read(cell, |_| Some((DetailWords::copy(source), hot.owner(), hot.ctx_id())))?;
-        Some(Copied { word, words, owner, ctx_id })
+        let copy = |word| {
+            let words = DetailWords::copy(source);
+            Some(Copied { word, words, owner: hot.owner(), ctx_id: hot.ctx_id(), scope: hot.qos().scope() })
+        };
+        seqlock::read(cell, copy).map(|(word, copied)| Copied { word, ..copied })
     }
 }
 
@@ -133,5 +139,6 @@ pub(crate) fn parse(index: u32, c: &Copied) -> Option<Detail> {
         qos: c.words.qos()?,
         gid: gid(c.ctx_id, kind, endpoint),
         flags: c.words.flags(),
+        scope: c.scope,
     })
 }

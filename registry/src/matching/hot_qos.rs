@@ -2,6 +2,10 @@
 //! sets for its peers. The endpoint's detail slot has the whole profile.
 
 use crate::matching::qos::{Durability, History, Liveliness, Qos, Reliability, pick};
+use crate::matching::scope::Scope;
+
+/// The lowest of the three bits of the endpoint's [`Scope`] in the packed word.
+const SCOPE: u32 = 6;
 
 /// The lowest bit of the endpoint's [`Interest`] in the packed word.
 pub(crate) const INTEREST: u32 = 12;
@@ -104,13 +108,13 @@ const LENIENT: u64 = 1 << 31;
 /// [`Qos::is_lenient`] among the flags of the detail slot. It has this meaning only without [`FLAG_REMOTE`].
 pub(crate) const FLAG_LENIENT: u64 = 16;
 
-/// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
+/// The QoS word of a hot cell. From the low bit up: `{reliability:1, durability:1, history:1, liveliness:3, scope:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
 /// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, filter:1, limited:1, lenient:1,
 /// depth:32}`.
 ///
-/// The fields from `interest` to `limited` are not part of the QoS profile. The owner sets `remote` when it
-/// registers the endpoint, and the other fields later.
+/// `scope` and the fields from `interest` to `limited` are not part of the QoS profile. The owner sets `scope` and
+/// `remote` when it registers the endpoint, and the other fields later.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]
 pub struct HotQos(pub(crate) u64);
 
@@ -120,9 +124,9 @@ impl HotQos {
         let has = |ns: i64, bit: u32| u64::from(ns != Qos::INFINITE) << bit;
         HotQos(
             q.reliability as u64
-                | (q.durability as u64) << 2
-                | (q.history as u64) << 4
-                | (q.liveliness as u64) << 6
+                | (q.durability as u64) << 1
+                | (q.history as u64) << 2
+                | (q.liveliness as u64) << 3
                 | has(q.deadline, 9)
                 | has(q.lifespan, 10)
                 | has(q.lease, 11)
@@ -140,6 +144,16 @@ impl HotQos {
         HotQos(if flags & FLAG_REMOTE != 0 { self.0 | REMOTE } else { self.0 })
     }
 
+    pub(crate) fn with_scope(self, scope: Scope) -> HotQos {
+        HotQos(self.0 | scope.bits() << SCOPE)
+    }
+
+    /// The scope of the endpoint's context.
+    #[inline]
+    pub fn scope(self) -> Scope {
+        Scope::of_bits(self.0 >> SCOPE)
+    }
+
     /// Whether the endpoint is a proxy for an endpoint on another computer.
     pub fn is_remote(self) -> bool {
         self.0 & REMOTE != 0
@@ -150,23 +164,23 @@ impl HotQos {
         (self.0 >> 32) as u32
     }
 
-    /// Whether samples may be dropped. An unknown value counts as best effort.
+    /// Whether samples may be dropped.
     pub fn reliability(self) -> Reliability {
-        if self.0 & 3 == Reliability::Reliable as u64 { Reliability::Reliable } else { Reliability::BestEffort }
+        if self.0 & 1 == Reliability::Reliable as u64 { Reliability::Reliable } else { Reliability::BestEffort }
     }
 
-    /// Whether late readers get earlier samples. An unknown value counts as volatile.
+    /// Whether late readers get earlier samples.
     pub fn durability(self) -> Durability {
-        if (self.0 >> 2) & 3 == Durability::TransientLocal as u64 {
+        if (self.0 >> 1) & 1 == Durability::TransientLocal as u64 {
             Durability::TransientLocal
         } else {
             Durability::Volatile
         }
     }
 
-    /// Which samples are kept. An unknown value counts as keep last, and so does a bounded subscription.
+    /// Which samples are kept. A bounded subscription counts as keep last.
     pub fn history(self) -> History {
-        if (self.0 >> 4) & 3 == History::KeepAll as u64 && self.0 & BOUNDED == 0 {
+        if (self.0 >> 2) & 1 == History::KeepAll as u64 && self.0 & BOUNDED == 0 {
             History::KeepAll
         } else {
             History::KeepLast
@@ -186,7 +200,7 @@ impl HotQos {
             reliability: self.reliability(),
             is_lenient: self.0 & LENIENT != 0,
             durability: self.durability(),
-            liveliness: pick(self.0 >> 6 & 7, &kinds)?,
+            liveliness: pick(self.0 >> 3 & 7, &kinds)?,
             ..Qos::default()
         })
     }

@@ -5,3 +5,4 @@ pub(crate) mod hash;
 pub(crate) mod hot_qos;
 pub(crate) mod peer_search;
 pub mod qos;
+pub(crate) mod scope;

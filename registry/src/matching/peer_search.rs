@@ -207,8 +207,14 @@ mod tests {
 
         fn join(&self) -> Arc<Registry> {
             let root = self.0.clone();
-            Registry::join(&JoinOptions { root, access: Access::Owner, domain: "1".into(), enclave: "/".into() })
-                .expect("room")
+            Registry::join(&JoinOptions {
+                root,
+                access: Access::Owner,
+                domain: "1".into(),
+                enclave: "/".into(),
+                scope: Default::default(),
+            })
+            .expect("room")
         }
     }
 

@@ -21,6 +21,7 @@
 use crate::diagnostics::observer::ObserveError;
 use crate::error::JoinError;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN, random_u64};
+use crate::matching::scope::Scope;
 use crate::membership::file_holders;
 use crate::removed_files::beacon::{self, Beacon};
 use crate::removed_files::recovery::{self, Files, Survivors};
@@ -34,7 +35,7 @@ use std::time::{Duration, Instant};
 /// How long to wait for another process that sets the domain up or removes it.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Which domain to join, and with which access and enclave.
+/// Which domain to join, and with which access, enclave and scope.
 #[derive(Clone, Debug)]
 pub struct JoinOptions {
     /// Directory of all domains, `/dev/shm` unless configured.
@@ -45,6 +46,8 @@ pub struct JoinOptions {
     pub domain: String,
     /// Enclave that graph queries show, at most 255 bytes.
     pub enclave: String,
+    /// Which bridges the context sees, or which nodes if it is a bridge.
+    pub scope: Scope,
 }
 
 /// A domain that this process has entered: it shares the lock on byte 0, and has mapped the registry.

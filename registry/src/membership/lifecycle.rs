@@ -36,7 +36,7 @@ impl Registry {
         }
         use_host_clock();
         let fork = fork_generation();
-        let mut registry = Registry::without_entry(domain_files::enter(o)?, fork);
+        let mut registry = Registry::without_entry(domain_files::enter(o)?, o.scope, fork);
         let mut entered = registry.take_entry(&o.enclave);
         if is_full(&entered) {
             // The table may be full of dead contexts that no process has noticed yet: reap them, then try again.
@@ -70,7 +70,7 @@ impl Registry {
     pub fn try_join(o: &JoinOptions) -> Option<Arc<Registry>> {
         use_host_clock();
         let fork = fork_generation();
-        let mut registry = Registry::without_entry(domain_files::enter_existing(o)?, fork);
+        let mut registry = Registry::without_entry(domain_files::enter_existing(o)?, o.scope, fork);
         registry.take_entry("/").ok()?.then(|| Arc::new(registry))
     }
 
@@ -240,7 +240,13 @@ mod tests {
     use shoal_test_support::TempDir;
 
     fn options(root: &std::path::Path) -> JoinOptions {
-        JoinOptions { root: root.to_owned(), access: Access::Owner, domain: "1".into(), enclave: "/".into() }
+        JoinOptions {
+            root: root.to_owned(),
+            access: Access::Owner,
+            domain: "1".into(),
+            enclave: "/".into(),
+            scope: Default::default(),
+        }
     }
 
     /// Fills every entry but the first with a context whose process is dead: nobody holds its lock.

@@ -180,12 +180,13 @@ impl<'a> Lingering<'a> {
         }
     }
 
-    /// Calls `f` for every reader with the data writer's topic and type that can still take.
+    /// Calls `f` for every reader with the data writer's topic and type that sees it, and can still take.
     fn for_each_reader(&self, kind: Kind, topic: TopicHash, data_writer: &HotCell, f: &mut dyn FnMut(&Found<'_>)) {
         self.search.for_each_peer(kind, topic, data_writer.match_key(), &mut |found| {
             let (ctx, _) = found.hot.owner();
             let is_live = found.state != SlotState::Closed && self.graph.is_live_entry(ctx, found.hot.ctx_id());
-            if is_live && !self.graph.has_shut_down(found.hot) {
+            let is_seen = data_writer.qos().scope().sees(found.hot.qos().scope());
+            if is_live && is_seen && !self.graph.has_shut_down(found.hot) {
                 f(&found);
             }
         });

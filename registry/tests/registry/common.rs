@@ -28,7 +28,13 @@ impl Root {
 }
 
 pub fn options(root: &Path) -> JoinOptions {
-    JoinOptions { root: root.to_owned(), access: Access::Owner, domain: DOMAIN.into(), enclave: "/test".into() }
+    JoinOptions {
+        root: root.to_owned(),
+        access: Access::Owner,
+        domain: DOMAIN.into(),
+        enclave: "/test".into(),
+        scope: Default::default(),
+    }
 }
 
 pub fn registration(kind: Kind, name: &str, endpoint: u32) -> Registration<'_> {

@@ -9,7 +9,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use shoal_registry::{COUNTER_COUNT, ClaimError, Gid, JoinOptions, Kind, Qos, Registration, Registry, SlotId, Unread};
+use shoal_registry::{
+    COUNTER_COUNT, ClaimError, Gid, JoinOptions, Kind, Qos, Reach, Registration, Registry, Scope, SlotId, Unread,
+};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::futex::Deadline;
 use shoal_shm::segment::{DomainDir, Space};
@@ -24,15 +26,14 @@ use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{ReclaimState, Reclaimer};
-use crate::domain::neighbours::{Advertisement, localhost, other_shm};
+use crate::domain::neighbours::{Advertisement, other_shm};
 use crate::domain::notes;
-use crate::domain::place::{
-    Discovery, DomainLocation, domain_name, domain_of_journals, is_chosen_mount_point, private_prefix,
-};
+use crate::domain::place::{DomainLocation, DomainName, is_chosen_mount_point};
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::JournalScope;
 use crate::journal::stored::JournalTopic;
+use crate::values::config::discovery::Discovery;
 use crate::values::config::file::Config;
 use crate::values::error::{Error, Result};
 use crate::values::lists::WeakList;
@@ -45,11 +46,31 @@ pub struct ContextOptions {
     pub domain_id: usize,
     /// Enclave name as the graph shows it.
     pub enclave: String,
-    /// Which other contexts the new context can discover.
-    pub discovery: Discovery,
-    /// Whether ROS 2 security is enabled and enforced. This middleware has no security, so creating the context then
-    /// fails.
-    pub security_enforced: bool,
+    /// Which bridges the context sees, or which nodes if it is a bridge. A node whose discovery is off sees no other
+    /// context.
+    pub scope: Scope,
+}
+
+impl ContextOptions {
+    /// The options of a node without an enclave, whose discovery has no limit.
+    pub fn new(domain_id: usize) -> ContextOptions {
+        ContextOptions { domain_id, enclave: "/".into(), scope: Scope::default() }
+    }
+
+    /// The options of a tool that sends or takes messages. The environment limits the tool as it would limit a node.
+    ///
+    /// # Errors
+    /// Discovery is off, so the tool would reach no node.
+    pub fn of_tool(domain_id: usize) -> Result<ContextOptions> {
+        match Discovery::reach_of_environment() {
+            Reach::Off => Err(Error::InvalidArgument(
+                "ROS_AUTOMATIC_DISCOVERY_RANGE=OFF keeps this command from reaching any node; unset it, or set it to \
+                 LOCALHOST"
+                    .into(),
+            )),
+            reach => Ok(ContextOptions { scope: Scope::Node(reach), ..ContextOptions::new(domain_id) }),
+        }
+    }
 }
 
 /// A membership of one domain: owns shared-memory segments and a slot in the registry. Each entity keeps its context
@@ -57,8 +78,6 @@ pub struct ContextOptions {
 /// after the slot has been reused.
 pub struct Context {
     join_options: JoinOptions,
-    is_limited_to_localhost: bool,
-    has_had_node: AtomicBool,
     arena: Arc<Mutex<Arena>>,
     peers: Arc<Peers>,
     read_ahead: Arc<ReadAhead>,
@@ -99,27 +118,31 @@ impl Context {
         gate: Arc<Gate>,
         read_ahead: Arc<ReadAhead>,
     ) -> Result<Arc<Self>> {
-        if options.security_enforced {
-            return Err(Error::Other(
-                "rmw_shoal does not encrypt or authenticate: with ROS_SECURITY_ENABLE=true and \
-                 ROS_SECURITY_STRATEGY=Enforce it refuses to start; unset them or choose another RMW"
-                    .into(),
-            ));
-        }
         adaptive_spin::read_environment()?;
         let config = Config::from_environment()?;
         let DomainLocation { root, access } = DomainLocation::from_environment()?;
-        let domain = domain_name(options.domain_id, options.discovery);
-        let journal_scope = JournalScope { access, domain: domain_of_journals(options.domain_id, options.discovery) };
-        let join = JoinOptions { root, access, domain, enclave: options.enclave };
+        let name = DomainName::of_context(options.domain_id, options.scope);
+        let journal_scope = JournalScope { access, domain: name.of_journals() };
+        let domain = name.to_string();
+        let join = JoinOptions { root, access, domain, enclave: options.enclave, scope: options.scope };
         let registry = Registry::join(&join)?;
         // The timeline is optional: without its file, `shoal` reports this context's callback times as unknown.
         let _ = registry.timeline().create_file(registry.dir(), registry.context_id());
-        if options.discovery == Discovery::Off {
-            // A domain with discovery off has a random name, and only one process ever joins it. If that process was
-            // killed, nobody comes back to clean up. So each new context removes the domains of killed processes.
-            registry.clear_deserted(&join, &private_prefix(options.domain_id));
-        } else {
+        if let Some(prefix) = name.prefix().filter(|_| registry.is_first()) {
+            // No process may ever come back to such a domain, and clean up after killed members. So each new one
+            // removes the earlier ones.
+            registry.clear_deserted(&join, &prefix);
+        }
+        if let DomainName::OfNetwork { .. } = name
+            && registry.is_first()
+        {
+            log::info!(
+                "this process has a network namespace of its own, so its nodes see only the nodes in that namespace. To \
+                 connect them with the other nodes of this computer, set SHOAL_DIR=/dev/shm"
+            );
+        }
+        let is_private = matches!(name, DomainName::Private { .. });
+        if !is_private {
             registry.start_keeper();
             // If this context has created the domain, the files of running nodes may have been removed or hidden. Nodes
             // of older releases hold no lock outside those files (a beacon), so only a search of `/proc` finds them.
@@ -131,8 +154,7 @@ impl Context {
                 registry.file_check().report_survivors();
             }
         }
-        let advertisement =
-            (options.discovery != Discovery::Off).then(|| Advertisement::new(&registry, &join, options.domain_id));
+        let advertisement = (!is_private).then(|| Advertisement::new(&registry, &join, options.domain_id));
         let prefix = format!("{:016x}", registry.context_id());
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {
@@ -145,8 +167,6 @@ impl Context {
             wait_cache_revision: Revision::new(registry.context_id()),
             registry,
             join_options: join,
-            is_limited_to_localhost: options.discovery == Discovery::Localhost,
-            has_had_node: AtomicBool::new(false),
             callbacks,
             gate,
             next_endpoint: AtomicU32::new(1),
@@ -467,16 +487,9 @@ impl Context {
     }
 
     /// Called for each new node. At the first node, records the existing threads, so that a lock-step run can tell
-    /// ROS's log thread from the user's threads, and warns if a bridge ignores this context's limit to localhost.
-    pub(crate) fn on_node_created(&self, name: &str) {
+    /// ROS's log thread from the user's threads.
+    pub(crate) fn on_node_created(&self) {
         self.gate.on_node_created();
-        if self.is_limited_to_localhost && !self.has_had_node.swap(true, Ordering::Relaxed) {
-            localhost::warn_of_bridge(&self.registry, name);
-        }
-    }
-
-    pub(crate) fn is_limited_to_localhost(&self) -> bool {
-        self.is_limited_to_localhost
     }
 
     /// Reports to a lock-step run that this thread takes from an endpoint. Call this before each take, without holding

@@ -47,12 +47,14 @@ pub struct EndpointInfo {
 /// Topic or service names, each with the sorted list of types that are used with that name.
 pub type NamesAndTypes = Vec<(String, Vec<String>)>;
 
-/// The live entities of these kinds. First removes the entities of killed processes.
+/// The live entities of these kinds that the context sees. First removes the entities of killed processes.
 fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Item = Detail> + 'a> {
     context.check()?;
     context.registry().sweep();
     context.free_closed_writers();
-    Ok(context.registry().graph().entries_of(kinds).filter(|entry| entry.state == SlotState::Live))
+    let registry = context.registry();
+    let is_seen = |entry: &Detail| entry.state == SlotState::Live && registry.scope().sees(entry.scope);
+    Ok(registry.graph().entries_of(kinds).filter(is_seen))
 }
 
 /// All nodes and endpoints, with all the data that they have registered.
@@ -150,7 +152,7 @@ fn named(context: &Context, kind: Kind, name: &str) -> Result<Vec<Detail>> {
     registry.sweep();
     context.free_closed_writers();
     let mut slots = Vec::new();
-    registry.graph().for_each_matching(kind, shoal_registry::TopicHash::of(name), 0, &mut |found| {
+    registry.for_each_peer(kind, shoal_registry::TopicHash::of(name), 0, |found| {
         if found.state == SlotState::Live && registry.graph().has_owner(&found) {
             slots.push(found.slot);
         }

@@ -83,7 +83,7 @@ pub(crate) fn offer_is_enough(registry: &Registry, data_writer: SlotId, hot: &Ho
 /// services.
 pub(crate) fn warn_of_mismatch(registry: &Registry, own: SlotId, peers: Kind, channel: Channel, qos: &Qos) -> bool {
     let mut warning = None;
-    registry.graph().for_each_matching(peers, channel.topic, 0, &mut |peer| {
+    registry.for_each_peer(peers, channel.topic, 0, |peer| {
         let is_match = peer.hot.match_key() == channel.match_key
             && match peers {
                 Kind::Service => requested_is_met(registry, qos, peer.slot, peer.hot),

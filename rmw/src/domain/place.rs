@@ -1,13 +1,16 @@
 //! Where the shared files of a domain are, what its directory is called, and who may use it.
 
-use std::hash::{BuildHasher, Hasher};
+use std::fmt;
+use std::hash::{BuildHasher, Hasher, RandomState};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use shoal_registry::{Reach, Scope};
 use shoal_shm::segment::Access;
 
 use crate::values::config::ignored;
 use crate::values::error::{Error, Result};
+use crate::values::machine;
 
 const DEFAULT_ROOT: &str = "/dev/shm";
 
@@ -99,40 +102,85 @@ fn access_from_environment() -> Result<Access> {
     }
 }
 
-/// Which other contexts a context can discover (`ROS_AUTOMATIC_DISCOVERY_RANGE`).
+/// The name of a domain's directory. Processes with the same `ROS_DOMAIN_ID` that would not find each other on DDS get
+/// different directories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Discovery {
-    /// No other context.
-    Off,
-    /// All contexts on this host.
-    Localhost,
-    /// Like [`Localhost`](Self::Localhost): this middleware does not leave the host.
-    Subnet,
-    /// The same as for [`Localhost`](Self::Localhost).
-    SystemDefault,
+pub enum DomainName {
+    /// The ordinary domain with this ID.
+    Shared(usize),
+    /// The domain of the processes in a [separate network namespace](machine::separate_network).
+    OfNetwork {
+        /// `ROS_DOMAIN_ID`.
+        id: usize,
+        /// The inode number of the namespace.
+        namespace: u64,
+    },
+    /// The domain of one context whose discovery is off.
+    Private {
+        /// `ROS_DOMAIN_ID`.
+        id: usize,
+        /// Keeps other contexts from joining.
+        random: u64,
+    },
 }
 
-/// The prefix of the names of private domains, which have one context because discovery is off.
-pub(super) fn private_prefix(domain_id: usize) -> String {
-    format!("{domain_id}.off-")
-}
+impl DomainName {
+    /// The domain in which this process finds the nodes with this ID. A user who sets `SHOAL_DIR` has chosen which
+    /// processes meet, whatever their network.
+    pub fn of_process(id: usize) -> DomainName {
+        match chosen_root().map_or_else(machine::separate_network, |_| None) {
+            Some(namespace) => DomainName::OfNetwork { id, namespace },
+            None => DomainName::Shared(id),
+        }
+    }
 
-/// The name of the domain's journal directory. A context with discovery off shares its journals with earlier contexts
-/// that had discovery off.
-pub(super) fn domain_of_journals(domain_id: usize, discovery: Discovery) -> String {
-    match discovery {
-        Discovery::Off => format!("{domain_id}.off"),
-        Discovery::Localhost | Discovery::Subnet | Discovery::SystemDefault => domain_id.to_string(),
+    pub(super) fn of_context(id: usize, scope: Scope) -> DomainName {
+        if scope == Scope::Node(Reach::Off) {
+            return DomainName::Private { id, random: RandomState::new().build_hasher().finish() };
+        }
+        DomainName::of_process(id)
+    }
+
+    /// The domain whose directory has this name.
+    pub fn parse(name: &str) -> Option<DomainName> {
+        let Some((id, ending)) = name.split_once('.') else { return name.parse().ok().map(DomainName::Shared) };
+        let id = id.parse().ok()?;
+        match ending.split_once('-')? {
+            ("net", namespace) => Some(DomainName::OfNetwork { id, namespace: namespace.parse().ok()? }),
+            ("off", random) => Some(DomainName::Private { id, random: u64::from_str_radix(random, 16).ok()? }),
+            _ => None,
+        }
+    }
+
+    /// `ROS_DOMAIN_ID`.
+    pub fn id(self) -> usize {
+        match self {
+            DomainName::Shared(id) | DomainName::OfNetwork { id, .. } | DomainName::Private { id, .. } => id,
+        }
+    }
+
+    /// The name of the domain's journal directory. It leaves out the part that differs at each start.
+    pub(super) fn of_journals(self) -> String {
+        match self {
+            DomainName::Shared(id) => id.to_string(),
+            DomainName::OfNetwork { id, .. } => format!("{id}.net"),
+            DomainName::Private { id, .. } => format!("{id}.off"),
+        }
+    }
+
+    /// How the names of all domains of this kind and ID begin. `None` for the ordinary domain.
+    pub(super) fn prefix(self) -> Option<String> {
+        (self != DomainName::Shared(self.id())).then(|| self.of_journals() + "-")
     }
 }
 
-pub(super) fn domain_name(domain_id: usize, discovery: Discovery) -> String {
-    match discovery {
-        Discovery::Off => {
-            let random = std::collections::hash_map::RandomState::new().build_hasher().finish();
-            format!("{}{random:016x}", private_prefix(domain_id))
+impl fmt::Display for DomainName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DomainName::Shared(id) => write!(f, "{id}"),
+            DomainName::OfNetwork { id, namespace } => write!(f, "{id}.net-{namespace}"),
+            DomainName::Private { id, random } => write!(f, "{id}.off-{random:016x}"),
         }
-        Discovery::Localhost | Discovery::Subnet | Discovery::SystemDefault => domain_id.to_string(),
     }
 }
 
@@ -149,6 +197,17 @@ mod tests {
         shoal_test_support::isolated_with(with_empty_dir, || {
             assert!(is_default_root(&DomainLocation::from_environment().expect("no group is set").root));
         });
+    }
+
+    #[test]
+    fn the_name_of_a_directory_gives_its_domain() {
+        let names = [
+            DomainName::Shared(7),
+            DomainName::OfNetwork { id: 7, namespace: 4_026_532_301 },
+            DomainName::Private { id: 7, random: 0xab },
+        ];
+        assert_eq!(names.map(|name| DomainName::parse(&name.to_string())), names.map(Some));
+        assert_eq!(["4.7", "x.net-1", "7.net-", ""].map(DomainName::parse), [None; 4]);
     }
 
     /// The expected ids are what `rcl_get_default_domain_id` returns for each text.

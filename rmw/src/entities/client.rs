@@ -136,7 +136,7 @@ impl Client {
         let registry = context.registry();
         let Channel { topic, match_key } = self.data_writer.channel();
         let mut available = false;
-        registry.graph().for_each_matching(Kind::Service, topic, match_key, &mut |found| {
+        registry.for_each_peer(Kind::Service, topic, match_key, |found| {
             let (owner, id) = (found.hot.owner().0, found.hot.ctx_id());
             available = available
                 || (found.state == SlotState::Live

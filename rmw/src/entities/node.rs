@@ -7,7 +7,6 @@ use shoal_registry::{FLAG_PASSIVE, FLAG_REMOTE, JoinOptions, Registration, Regis
 
 use crate::domain::context::Context;
 use crate::domain::matching::{FLAG_FORWARDED, remote_flags};
-use crate::domain::neighbours::localhost::FLAG_LOCALHOST;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};
 
@@ -30,11 +29,8 @@ impl Node {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        let flags = if context.is_limited_to_localhost() { FLAG_LOCALHOST } else { 0 };
-        let mut node = Self::register(context, name, namespace, flags)?;
-        // The node's endpoints must not inherit that flag.
-        node.flags = 0;
-        context.on_node_created(&format!("{}/{name}", namespace.trim_end_matches('/')));
+        let node = Self::register(context, name, namespace, 0)?;
+        context.on_node_created();
         Ok(Arc::new(node))
     }
 

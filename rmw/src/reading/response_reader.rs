@@ -273,7 +273,7 @@ impl ResponseReader {
     fn scan(&mut self, registry: &Registry) {
         // The services that were found move to the front, so that a scan allocates nothing.
         let (services, mut count) = (&mut self.services, 0);
-        registry.graph().for_each_matching(Kind::Service, self.channel.topic, self.channel.match_key, &mut |found| {
+        registry.for_each_peer(Kind::Service, self.channel.topic, self.channel.match_key, |found| {
             let at = services.iter().position(|service| service.slot.id == found.slot).unwrap_or_else(|| {
                 let slot = KnownSlot::new(found.slot);
                 let (context, views) = (found.hot.owner().0, PeerViews::new(found.hot.ctx_id()));

@@ -1,5 +1,6 @@
 //! The facts about this machine that this crate and the tools read from `/proc`, `/run` and the like.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use shoal_shm::procfs;
@@ -21,6 +22,30 @@ pub(crate) fn services_root() -> PathBuf {
 /// Whether Docker or Podman runs this process.
 pub fn is_in_container() -> bool {
     [".dockerenv", "run/.containerenv"].iter().any(|file| root().join(file).exists())
+}
+
+/// The inode number of this thread's network namespace, if the thread has left the network of its computer or
+/// container, as under `unshare --net`. That network is the one of process 1. `None` also if `/proc` hides process 1.
+pub(crate) fn separate_network() -> Option<u64> {
+    let inode = |path| std::fs::metadata(path).ok().map(|found| found.ino());
+    // Only root may read `ns/net` of process 1. But each namespace also has its own files in `net`, for any user.
+    if inode("/proc/1/net/dev")? == inode("/proc/thread-self/net/dev")? {
+        return None;
+    }
+    // A container that shares the PID namespace of its host or of another container sees their process 1.
+    if root_mount(&read("/proc/1/mountinfo")) != root_mount(&read("/proc/thread-self/mountinfo")) {
+        return None;
+    }
+    inode("/proc/thread-self/ns/net")
+}
+
+/// The device and the directory that are mounted on `/`, from the text of a file `mountinfo`.
+fn root_mount(mounts: &str) -> Option<(&str, &str)> {
+    mounts.lines().rev().find_map(|mount| {
+        let mut fields = mount.split(' ').skip(2);
+        let (device, directory) = (fields.next()?, fields.next()?);
+        (fields.next()? == "/").then_some((device, directory))
+    })
 }
 
 /// A text that differs after each boot. `None` if it cannot be read.
@@ -57,4 +82,15 @@ pub(crate) fn name_of_shm() -> Option<String> {
 
 fn read(path: &str) -> String {
     procfs::read(path).unwrap_or_default()
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_root_mount_is_the_last_one_on_the_root_directory() {
+        let mounts = "1 0 0:2 / / rw - rootfs rootfs rw\n29 1 8:1 /@ / rw - btrfs /dev/sda1 rw\n30 29 0:5 / /dev rw\n";
+        assert_eq!([mounts, "30 29 0:5 / /dev rw", ""].map(root_mount), [Some(("8:1", "/@")), None, None]);
+    }
 }

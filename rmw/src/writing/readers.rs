@@ -191,7 +191,7 @@ impl Readers {
         std::mem::swap(&mut self.list, &mut self.earlier);
         self.earlier.sort_unstable_by_key(|reader| reader.slot.index);
         let Channel { topic, match_key } = info.channel;
-        registry.graph().for_each_matching(info.readers, topic, match_key, &mut |found| {
+        registry.for_each_peer(info.readers, topic, match_key, |found| {
             if is_matched(registry, info, &found) {
                 let reader = self.reader(registry, info, &found);
                 self.list.push(reader);

@@ -26,7 +26,13 @@ pub fn root() -> PathBuf {
 }
 
 pub fn options(root: PathBuf, domain: usize) -> JoinOptions {
-    JoinOptions { root, access: Access::Owner, domain: domain.to_string(), enclave: "/".into() }
+    JoinOptions {
+        root,
+        access: Access::Owner,
+        domain: domain.to_string(),
+        enclave: "/".into(),
+        scope: Default::default(),
+    }
 }
 
 impl Scene {

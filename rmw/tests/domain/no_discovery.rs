@@ -1,15 +1,14 @@
-//! Contexts with `Discovery::Off` have a domain of their own.
+//! Contexts whose discovery is off have a domain of their own.
 
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::common::*;
-use shoal_rmw::{Context, ContextOptions, Discovery, graph};
+use shoal_rmw::{Context, ContextOptions, Reach, Scope, graph};
 
 fn off(domain: usize) -> Arc<Context> {
-    let options =
-        ContextOptions { domain_id: domain, enclave: "/".into(), discovery: Discovery::Off, security_enforced: false };
+    let options = ContextOptions { scope: Scope::Node(Reach::Off), ..ContextOptions::new(domain) };
     Context::new(options).expect("a domain of its own")
 }
 

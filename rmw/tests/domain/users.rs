@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::*;
-use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_rmw::{Context, ContextOptions, Reach, Scope};
 use shoal_test_support::{Process, Right, TempDir, listen, may, parameter, say, until};
 
 const GROUP: u32 = 65020;
@@ -44,8 +44,7 @@ fn child() {
         }
         "meet" | "meet elsewhere" | "meet nobody" | "have met" => meet(&role),
         _ => {
-            let discovery = Discovery::SystemDefault;
-            let options = ContextOptions { domain_id: 1, enclave: "/".into(), discovery, security_enforced: false };
+            let options = ContextOptions::new(1);
             say(Context::new(options).err().expect("refused"));
         }
     }
@@ -54,9 +53,9 @@ fn child() {
 /// Joins a domain, and says what was logged.
 fn meet(role: &str) {
     logged::listen();
-    let discovery = if role == "meet nobody" { Discovery::Off } else { Discovery::SystemDefault };
+    let scope = Scope::Node(if role == "meet nobody" { Reach::Off } else { Reach::Network });
     let domain_id = if role == "meet elsewhere" { 2 } else { 1 };
-    let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
+    let options = ContextOptions { scope, ..ContextOptions::new(domain_id) };
     let context = Context::new(options).expect("the domain can be joined");
     let node = node(&context, "node");
     drop(context);

@@ -15,9 +15,8 @@ use std::time::Duration;
 use crate::common::loans::{LARGE, body, fixed};
 use crate::common::*;
 use shoal_rmw::{
-    Client, Context, ContextOptions, Discovery, Durability, EventKind, History, Incoming, Node, Offered, Outcome,
-    Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions, Waitable, filter::SampleFilter,
-    wait,
+    Client, Context, ContextOptions, Durability, EventKind, History, Incoming, Node, Offered, Outcome, Publisher, Qos,
+    Result, Service, Status, Stream, Subscription, SubscriptionOptions, Waitable, filter::SampleFilter, wait,
 };
 use shoal_test_support::{mount, privileged, sized, until};
 
@@ -132,7 +131,7 @@ fn left(dir: &Path) -> BTreeSet<String> {
 }
 
 fn options() -> ContextOptions {
-    ContextOptions { domain_id: 1, enclave: "/".into(), discovery: Discovery::SystemDefault, security_enforced: false }
+    ContextOptions::new(1)
 }
 
 fn keep_all() -> Qos {

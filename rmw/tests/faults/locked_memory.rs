@@ -1,7 +1,7 @@
 //! Processes that lock their memory, as real-time ones do. The kernel then reads in every page that they map.
 
 use crate::common::*;
-use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_rmw::{Context, ContextOptions};
 use shoal_test_support::{Process, listen, parameter, run, say};
 
 /// Locks the memory of this process, if it may.
@@ -89,9 +89,9 @@ fn may_lock_little() {
 #[test]
 #[ignore = "role"]
 fn poor_child() {
-    let (domain_id, discovery) = (parent_domain(), Discovery::SystemDefault);
+    let domain_id = parent_domain();
     may_lock_little();
-    let refused = Context::new(ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false });
+    let refused = Context::new(ContextOptions::new(domain_id));
     println!("{}", refused.err().expect("it cannot lock a registry"));
 }
 

@@ -10,14 +10,13 @@ use crate::memory::shortage::{film, in_small_memory};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::{
-    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Encapsulation, Fates, Incoming, Node, Outcome, Outgoing,
-    Publisher, Qos, Subscription,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Encapsulation, Fates, Incoming, Node, Outcome, Outgoing, Publisher,
+    Qos, Subscription,
 };
 use shoal_test_support::{TempDir, isolated, until};
 
 fn options(domain_id: usize) -> ContextOptions {
-    let discovery = Discovery::SystemDefault;
-    ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false }
+    ContextOptions::new(domain_id)
 }
 
 #[test]

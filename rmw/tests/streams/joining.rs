@@ -28,7 +28,8 @@ struct Halfway {
 impl Halfway {
     fn new(domain: usize) -> Halfway {
         let DomainLocation { root, access } = DomainLocation::from_environment().expect("a place");
-        let options = JoinOptions { root, access, domain: domain.to_string(), enclave: "/".into() };
+        let options =
+            JoinOptions { root, access, domain: domain.to_string(), enclave: "/".into(), scope: Default::default() };
         let registry = Registry::join(&options).expect("the domain can be joined");
         let ty = bytes_type();
         let registration = Registration {

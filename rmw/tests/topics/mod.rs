@@ -14,4 +14,5 @@ mod read_ahead;
 mod relays;
 mod remote;
 mod samples;
+mod scopes;
 mod undecodable;

@@ -225,7 +225,7 @@ def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> No
                 shoal.check_opening(t, ["why", "/scan"], ["No: ", "have another /dev/shm", "--ipc=host"])
             guest.kill()
         t.check("another /dev/shm" not in shoal_as(lambda: None, "why", "/scan"), "a killed container is reported")
-        t.equal(heard([host, *members(t, lambda: unshare(CLONE_NEWNET))])[1], [0, 0], "on another network, a node got")
+        host.kill()
         members(t, container(ipc=False, shm=False))
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"], check=True)
         try:
@@ -234,6 +234,40 @@ def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> No
         finally:
             # The program umount refuses this in a user namespace of Debian 12.
             assert libc.umount2(b"/dev/shm", MNT_DETACH) == 0
+    finally:
+        os.environ["SHOAL_DIR"] = t.shm
+
+
+def in_own_network(setting: Setting = lambda: None, **environment: str) -> Setting:
+    def enter() -> None:
+        setting()
+        os.environ.update(environment)
+        unshare(CLONE_NEWNET)
+    return enter
+
+
+@case(cores=0.2, shm="4g")
+def a_network_namespace_keeps_its_nodes_apart_unless_it_is_a_container_or_shoal_dir_is_set(t: Trial) -> None:
+    plugin_only()
+    need("network-namespaces", "pid-namespaces", "rootless-containers")
+    del os.environ["SHOAL_DIR"]
+    try:
+        actors = members(t, lambda: None, in_own_network(), in_own_network(), in_own_network(SHOAL_DIR="/dev/shm"),
+                         user(USER), in_own_network(user(USER, 0)))
+        t.equal(["SHOAL_DIR=/dev/shm" in actor.errors() for actor in actors], [False, True, True, False, False, True],
+                "which nodes log that they are apart")
+
+        def listed(*wrapper: str) -> list[int]:
+            line, variables = shoal.command("ls")
+            said = subprocess.check_output([*wrapper, *line], env=variables, text=True, timeout=PATIENCE)
+            return [number for number in range(len(actors)) if f"/member{number}" in said]
+        t.equal(listed("nsenter", f"--net=/proc/{actors[1].pid}/ns/net"), [1], "what `shoal` lists in the namespace")
+        t.equal(listed("unshare", "--net", "--pid", "--fork", "--mount-proc"), [0, 3], "what it lists in a container")
+        t.equal(heard(actors), [[0, 3], [1], [2], [0, 3], [4], [5]], "who hears whom")
+        members(t, in_own_network())
+        left = [name for name in os.listdir("/dev/shm/shoal-0") if ".net-" in name]
+        t.equal(len(left), 1, f"the domains of network namespaces after the next start, {left}")
+        shoal.check_opening(t, ["why", "/members"], ["another network namespace"])
     finally:
         os.environ["SHOAL_DIR"] = t.shm
 

@@ -35,8 +35,8 @@ RANGE = "ROS_AUTOMATIC_DISCOVERY_RANGE"
 LOOPBACK, REFUSED, SILENT, OTHER_DOMAIN = "listens only on", "Connection refused", "does not answer", "--network-domain"
 
 MISTAKES = [
-    Mistake(Side("", cause=LOOPBACK), Side(CONNECT, cause=REFUSED)),
-    Mistake(Side(f"--listen=localhost:{PORT}", cause=LOOPBACK), Side("", cause=LOOPBACK)),
+    Mistake(Side(f"--listen=127.0.0.1:{PORT}", cause=LOOPBACK), Side(CONNECT, cause=REFUSED)),
+    Mistake(Side(f"--listen=localhost:{PORT}", cause=LOOPBACK), Side(f"--listen=[::1]:{PORT}", cause=LOOPBACK)),
     Mistake(Side(LISTEN), Side(LISTEN)),
     Mistake(Side(LISTEN), Side(f"--connect=ROBOT:{PORT + 1}", cause=REFUSED)),
     Mistake(Side(f"--listen=10.77.9.9:{PORT}", cause="does not have that address"), Side(CONNECT, cause=REFUSED)),

@@ -34,8 +34,13 @@ pub struct Audit {
 impl Audit {
     /// Joins the domain, removes dead contexts and counts everything except its own context.
     pub fn of_domain(root: &Path) -> Self {
-        let options =
-            JoinOptions { root: root.into(), access: Access::Owner, domain: DOMAIN.to_string(), enclave: "/".into() };
+        let options = JoinOptions {
+            root: root.into(),
+            access: Access::Owner,
+            domain: DOMAIN.to_string(),
+            enclave: "/".into(),
+            scope: Default::default(),
+        };
         let registry = Registry::join(&options).expect("a domain that can be joined");
         registry.sweep_now();
         let usage = registry.graph().usage();

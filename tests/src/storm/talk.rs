@@ -3,8 +3,8 @@
 use super::board::{Board, Fault, ITEMS};
 use crate::payload::{Mark, Message};
 use shoal_rmw::{
-    Client, Context, ContextOptions, Discovery, Durability, ErrorKind, Node, Outcome, Publisher, Qos, Service,
-    ServiceInfo, Subscription, SubscriptionOptions, Waitable, wait,
+    Client, Context, ContextOptions, Durability, ErrorKind, Node, Outcome, Publisher, Qos, Service, ServiceInfo,
+    Subscription, SubscriptionOptions, Waitable, wait,
 };
 use shoal_test_fixtures::queues::keep_all;
 use shoal_test_fixtures::{bytes, bytes_type};
@@ -41,8 +41,7 @@ pub fn deep_latched() -> Qos {
 
 /// Joins a domain.
 pub fn join(domain: usize) -> shoal_rmw::Result<Arc<Context>> {
-    let discovery = Discovery::SystemDefault;
-    Context::new(ContextOptions { domain_id: domain, enclave: "/".into(), discovery, security_enforced: false })
+    Context::new(ContextOptions::new(domain))
 }
 
 /// Makes the calls of one process and reports its faults under its name.

@@ -9,8 +9,9 @@ use shoal_registry::{ContextLife, ObserveError, Observer};
 use shoal_rmw::ignored;
 use shoal_rmw::ignored::HOW_TO_CONNECT;
 use shoal_rmw::tools::neighbours::neighbours;
-use shoal_rmw::tools::{DomainLocation, domain_id};
+use shoal_rmw::tools::{DomainLocation, DomainName, domain_id};
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Options that every command has.
@@ -18,16 +19,29 @@ use std::time::Duration;
 pub struct Options {
     /// The domain ID
     #[arg(long, short, global = true, env = "ROS_DOMAIN_ID", default_value = "0", value_parser = name_of, help_heading = "Domain")]
-    domain: String,
+    domain: DomainName,
     /// The directory that holds all domains (default: SHOAL_DIR, or /dev/shm)
     #[arg(long, global = true, help_heading = "Domain")]
     dir: Option<PathBuf>,
+    #[arg(skip)]
+    directory_name: OnceLock<String>,
 }
 
 impl Options {
     /// The name of the domain's directory.
     pub fn domain(&self) -> &str {
-        &self.domain
+        self.directory_name.get_or_init(|| match self.domain {
+            DomainName::Shared(id) if self.dir.is_none() => DomainName::of_process(id).to_string(),
+            named => named.to_string(),
+        })
+    }
+
+    /// The ID of the domain, for a program that this process starts in it.
+    pub fn id(&self) -> Result<usize, Problem> {
+        match self.domain {
+            DomainName::Shared(id) => Ok(id),
+            _ => Err(Problem::Private(self.domain.to_string())),
+        }
     }
 
     pub fn dir(&self) -> Option<&PathBuf> {
@@ -44,7 +58,7 @@ impl Options {
     /// The ID of the domain, for a command that joins it.
     pub fn joinable(&self) -> Result<usize, Problem> {
         warn_of_ignored_settings();
-        self.domain.parse().map_err(|_| Problem::Private(self.domain.clone()))
+        self.id()
     }
 
     /// Opens the domain for reading, without joining it. If only another user has nodes with this domain ID, and this
@@ -106,18 +120,15 @@ fn warn_of_ignored_settings() {
     if ignored::asks_for_security() {
         eprintln!("shoal: {}", ignored::UNSECURED);
     }
-    if ignored::value("ROS_AUTOMATIC_DISCOVERY_RANGE").is_some_and(|range| range == "OFF") {
-        eprintln!(
-            "shoal: ROS_AUTOMATIC_DISCOVERY_RANGE=OFF is ignored: this command joins the other nodes of the domain"
-        );
-    }
     for name in ignored::network_settings(ignored::value) {
         eprintln!("shoal: {name} is ignored: this command only reaches nodes on this computer; {HOW_TO_CONNECT}");
     }
 }
 
-/// The name of the domain's directory: the ID, in decimal digits. With `ROS_AUTOMATIC_DISCOVERY_RANGE=OFF` a context
-/// has a domain of its own, whose name has more parts. `doctor` prints such names, and the options accept them.
-fn name_of(domain: &str) -> Result<String, shoal_rmw::Error> {
-    if domain.contains(".off-") { Ok(domain.to_owned()) } else { domain_id(domain).map(|id| id.to_string()) }
+/// An ID, or the name of a directory that has more than the ID. `doctor` prints such names.
+fn name_of(domain: &str) -> Result<DomainName, shoal_rmw::Error> {
+    match DomainName::parse(domain) {
+        None | Some(DomainName::Shared(_)) => domain_id(domain).map(DomainName::Shared),
+        Some(named) => Ok(named),
+    }
 }

@@ -37,8 +37,8 @@ pub enum Problem {
     #[error(transparent)]
     Selection(#[from] shoal_bags::SelectionError),
     #[error(
-        "the domain '{0}' belongs to one process, and no other can join it; start that process without \
-         ROS_AUTOMATIC_DISCOVERY_RANGE=OFF"
+        "no other process can join the domain '{0}'; give only its ID, and run this command in the network namespace \
+         of its nodes, which must not have ROS_AUTOMATIC_DISCOVERY_RANGE=OFF"
     )]
     Private(String),
     /// `record` has stopped early and has closed the bag, or has not started its black box.

@@ -5,13 +5,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use shoal_registry::{Detail, Kind, NEWCOMERS, SlotId, follower_slot};
-use shoal_rmw::tools::remote_identity;
+use shoal_registry::{Detail, NEWCOMERS, Scope, SlotId, follower_slot};
 use shoal_rmw::{Deadline, Node, Result};
 use shoal_shm::unread;
-
-/// The name of each bridge's own node begins like this.
-const BRIDGE_NODE: &str = "_shoal_bridge";
 
 /// While this value exists, a new publisher keeps its first messages until the node's context has subscribed to it with
 /// a [`Tap`](crate::Tap), also if the publisher ends before that.
@@ -96,11 +92,9 @@ impl FirstMessages {
         if dropped > 0 && self.misses.fetch_add(1, Ordering::Relaxed) == 0 {
             log::warn!("{}. Give it more CPU time, or make /dev/shm larger (docker run --shm-size)", Self::MISSED);
         }
-        // The DDS bridge registers the nodes that it forwards as local nodes, so their flags do not show the bridge.
-        let bridges = registry.graph().entries_of(&[Kind::Node]).filter(|node| node.name.starts_with(BRIDGE_NODE));
-        let bridges: Vec<u64> = bridges.map(|node| node.ctx_id).collect();
-        let found = registry.graph().publishers_with_ended(self.since).into_iter().map(|detail| {
-            let is_bridged = remote_identity(&detail).is_some() || bridges.contains(&detail.ctx_id);
+        let publishers = registry.graph().publishers_with_ended(self.since).into_iter();
+        let found = publishers.filter(|detail| registry.scope().sees(detail.scope)).map(|detail| {
+            let is_bridged = matches!(detail.scope, Scope::Bridge(_));
             FoundPublisher { detail, is_bridged }
         });
         Ok(found.collect())

@@ -145,7 +145,7 @@ impl<'a> SampleRanker<'a> {
         let mut is_remote_behind = false;
         let mut has_readers = false;
         graph.for_each_matching(reader_kind, topic, cell.match_key(), &mut |reader| {
-            if graph.has_shut_down(reader.hot) {
+            if graph.has_shut_down(reader.hot) || !cell.qos().scope().sees(reader.hot.qos().scope()) {
                 return;
             }
             has_readers = true;

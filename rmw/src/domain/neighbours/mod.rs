@@ -6,7 +6,6 @@
 //! shared lock on byte N of the directory of its user's (or group's) domains. The lock reveals only the domain id to
 //! other users, and is released when the process ends.
 
-pub mod localhost;
 pub mod other_shm;
 
 use std::collections::BTreeSet;

@@ -202,7 +202,7 @@ impl PeerEvents {
         let known = std::mem::replace(&mut state.peers, std::mem::take(&mut state.earlier));
         state.peers.clear();
         // The match key 0 finds the endpoints of all types.
-        endpoint.registry.graph().for_each_matching(endpoint.peers_kind(), endpoint.channel.topic, 0, &mut |found| {
+        endpoint.registry.for_each_peer(endpoint.peers_kind(), endpoint.channel.topic, 0, |found| {
             if found.state != SlotState::Live {
                 return;
             }
@@ -376,7 +376,7 @@ impl MatchCount {
         let counting = self.counting.lock();
         let mut count = 0;
         let mut has_dead_peer = false;
-        registry.graph().for_each_matching(peers, channel.topic, channel.match_key, &mut |found| {
+        registry.for_each_peer(peers, channel.topic, channel.match_key, |found| {
             let is_match = || match peers {
                 Kind::Publisher => offer_is_enough(registry, found.slot, found.hot, own),
                 _ => requested_is_met(registry, own, found.slot, found.hot),

@@ -6,6 +6,7 @@ use shoal_shm::sync::Ordering;
 use shoal_test_support::{TempDir, domain_root, patience};
 
 use super::*;
+use crate::ContextOptions;
 use crate::domain::callbacks::interface::Callback;
 use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained};
 use crate::entities::client::Client;
@@ -18,15 +19,13 @@ use crate::values::messages::{CDR_LITTLE_ENDIAN, Encapsulation, Outgoing, TypeIn
 use crate::values::options::JournalOptions;
 use crate::writing::data_writer::DataWriter;
 use crate::writing::readers::WriterInfo;
-use crate::{ContextOptions, Discovery};
 
 /// A node in a domain of its own.
 fn node() -> Arc<Node> {
     static DOMAIN: AtomicUsize = AtomicUsize::new(1);
     domain_root();
     let domain_id = DOMAIN.fetch_add(1, Ordering::Relaxed);
-    let discovery = Discovery::Localhost;
-    let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
+    let options = ContextOptions::new(domain_id);
     Node::new(&Context::new(options).expect("the domain can be joined"), "n", "/").expect("a node")
 }
 

@@ -16,7 +16,13 @@ const MAGIC: u64 = u64::from_le_bytes(*b"SHOALREG");
 const REGISTRY: u64 = 4096 + 2048 * 16 + 1024 * 8 + 4096 * 1024 + 65_536 * (8 + 64 + 1024);
 
 fn options() -> JoinOptions {
-    JoinOptions { root: domain_root().join("files"), access: Access::Owner, domain: "d".into(), enclave: "/".into() }
+    JoinOptions {
+        root: domain_root().join("files"),
+        access: Access::Owner,
+        domain: "d".into(),
+        enclave: "/".into(),
+        scope: Default::default(),
+    }
 }
 
 /// Creates something with a given name: a link, a folder, a pipe, or a file with a random length and beginning.

@@ -18,7 +18,13 @@ const KINDS: [Kind; 5] = [Kind::Node, Kind::Publisher, Kind::Subscription, Kind:
 const TOPIC: &str = "/t";
 
 fn options() -> JoinOptions {
-    JoinOptions { root: domain_root().to_owned(), access: Access::Owner, domain: "graph".into(), enclave: "/e".into() }
+    JoinOptions {
+        root: domain_root().to_owned(),
+        access: Access::Owner,
+        domain: "graph".into(),
+        enclave: "/e".into(),
+        scope: Default::default(),
+    }
 }
 
 fn registration(kind: Kind, endpoint: u32) -> Registration<'static> {

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    CDR_LITTLE_ENDIAN, Client, Context, ContextOptions, Discovery, Durability, Encapsulation, EventKind, History,
-    Incoming, Kind, Node, Outgoing, Publisher, Qos, Result, Service, Subscription, SubscriptionOptions, TypeHash,
-    TypeInfo, Waitable, graph, wait,
+    CDR_LITTLE_ENDIAN, Client, Context, ContextOptions, Durability, Encapsulation, EventKind, History, Incoming, Kind,
+    Node, Outgoing, Publisher, Qos, Result, Service, Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable,
+    graph, wait,
 };
 use shoal_shm::segment::{Access, DomainDir};
 use shoal_test_support::domain_root;
@@ -74,8 +74,7 @@ fn lossless() -> Qos {
 }
 
 pub(super) fn join(name: &str) -> (Arc<Context>, Arc<Node>) {
-    let discovery = Discovery::Localhost;
-    let options = ContextOptions { domain_id: DOMAIN, enclave: "/".into(), discovery, security_enforced: false };
+    let options = ContextOptions::new(DOMAIN);
     let context = Context::new(options).expect("a domain of our own");
     let node = Node::new(&context, name, "/").expect("an empty domain");
     (context, node)

@@ -18,7 +18,13 @@ use std::time::Duration;
 
 fn options_for(domain: usize) -> JoinOptions {
     let root = std::env::var_os("SHOAL_DIR").map_or_else(|| PathBuf::from("/dev/shm"), PathBuf::from);
-    JoinOptions { root, access: Access::Owner, domain: domain.to_string(), enclave: "/".into() }
+    JoinOptions {
+        root,
+        access: Access::Owner,
+        domain: domain.to_string(),
+        enclave: "/".into(),
+        scope: Default::default(),
+    }
 }
 
 impl VictimProcess {

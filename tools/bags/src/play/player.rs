@@ -19,7 +19,7 @@ use crate::read::topics::Topic;
 use crate::services::server::Server;
 use crate::topic::installed;
 use shoal_client::LockStep;
-use shoal_rmw::{Context, ContextOptions, Discovery, Node, TypeHash};
+use shoal_rmw::{Context, ContextOptions, Node, TypeHash};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -65,12 +65,7 @@ impl Player {
     pub fn new(options: PlayOptions) -> Result<Player> {
         let control = Control::new(options.read_ahead.max(1), options.paused, options.rate);
         let (reader, times) = Prefetcher::open(&options, control.clone())?;
-        let context = Context::new(ContextOptions {
-            domain_id: options.domain_id,
-            enclave: "/".into(),
-            discovery: Discovery::SystemDefault,
-            security_enforced: false,
-        })?;
+        let context = Context::new(ContextOptions::of_tool(options.domain_id)?)?;
         let node = Node::new(&context, PlayerState::NODE, "/")?;
         let clock = options.clock.as_ref().map(|clock| Clock::new(&node, clock)).transpose()?;
         let run = options.lock_step.clone().map(|options| LockStep::new(&context, options)).transpose()?;

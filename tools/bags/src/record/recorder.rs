@@ -26,7 +26,7 @@ use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::services::server::Server;
 use shoal_rmw::tools::StepState;
-use shoal_rmw::{Context, ContextOptions, Discovery as DiscoveryRange, GuardCondition, Node, Waitable, graph, wait};
+use shoal_rmw::{Context, ContextOptions, GuardCondition, Node, Waitable, graph, wait};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -95,12 +95,7 @@ impl Recorder {
         if let Some(name) = options.topics.names().find(|name| name.len() > MAX_NAME_LENGTH) {
             return Err(Error::LongName { name: name.clone(), limit: MAX_NAME_LENGTH });
         }
-        let context = Context::new(ContextOptions {
-            domain_id: options.domain_id,
-            enclave: "/".into(),
-            discovery: DiscoveryRange::SystemDefault,
-            security_enforced: false,
-        })?;
+        let context = Context::new(ContextOptions::of_tool(options.domain_id)?)?;
         let node = if options.is_passive {
             Node::new_passive(&context, &options.node_name, "/", options.active_topics.clone())?
         } else {

@@ -1,13 +1,17 @@
 //! The bridge as a member of the domain.
 
-use shoal_rmw::tools::neighbours::localhost;
-use shoal_rmw::{Context, ContextOptions, Detail, Discovery, Error, Gid, GuardCondition, Kind, Node, Result};
+use shoal_rmw::discovery::{HOW_TO_CROSS, limit};
+use shoal_rmw::{Context, ContextOptions, Detail, Error, Gid, GuardCondition, Kind, Node, Reach, Result, Scope};
 use std::collections::HashSet;
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-pub use localhost::{DDS_NODE, ZENOH_NODE};
+/// The name of a Zenoh bridge's own node. `ros2 node list` hides names that begin with `_`.
+pub const ZENOH_NODE: &str = "_shoal_bridge";
+
+/// The name of a DDS bridge's own node.
+pub const DDS_NODE: &str = "_shoal_bridge_dds";
 
 /// Identifies a site: one domain on one computer. All bridges of that domain compute the same number.
 pub type Site = u64;
@@ -57,15 +61,10 @@ fn site(context: &Context) -> Result<Site> {
 }
 
 impl Member {
-    /// Joins the domain, and adds the bridge's own node to the graph.
-    pub fn join(domain_id: usize, node_name: &str) -> Result<Self> {
-        let options = ContextOptions {
-            domain_id,
-            enclave: "/".into(),
-            discovery: Discovery::SystemDefault,
-            security_enforced: false,
-        };
-        let context = Context::new(options)?;
+    /// Joins the domain, and adds the bridge's own node to the graph. The bridge sees only the nodes that allow its
+    /// `reach`.
+    pub fn join(domain_id: usize, node_name: &str, reach: Reach) -> Result<Self> {
+        let context = Context::new(ContextOptions { scope: Scope::Bridge(reach), ..ContextOptions::new(domain_id) })?;
         let site = site(&context)?;
         // Bridges export no node that is marked as remote, so this node stays on this computer.
         let node = Node::new_remote(&context, node_name, "/", context.id())?;
@@ -74,17 +73,28 @@ impl Member {
         Ok(Self { site, context, node, wake_up, stop, has_met_limited_node: AtomicBool::new(false) })
     }
 
-    /// The nodes and endpoints of the domain.
+    /// The nodes and endpoints of the domain that the bridge sees.
     pub fn entries(&self) -> Result<Vec<Detail>> {
         let entries = with_their_nodes(|| shoal_rmw::graph::entries(&self.context))?;
-        if let Some(node) = entries.iter().find(|entry| localhost::is_limited(entry)) {
-            let is_first = !self.has_met_limited_node.swap(true, Ordering::Relaxed);
-            if is_first && localhost::reaches_other_computers(self.context.dir(), self.context.id()) {
-                let nodes = format!("nodes such as {}", node.full_name().escape_debug());
-                log::warn!("{}: {}", localhost::warning(&nodes), localhost::HOW_TO_ISOLATE);
-            }
+        if !self.has_met_limited_node.load(Ordering::Relaxed) {
+            self.warn_of_limited_node();
         }
         Ok(entries)
+    }
+
+    fn warn_of_limited_node(&self) {
+        let registry = self.context.registry();
+        let mut nodes = registry.graph().entries_of(&[Kind::Node]);
+        if let Some(node) = nodes.find(|node| !registry.scope().sees(node.scope))
+            && let Scope::Node(reach) = node.scope
+        {
+            self.has_met_limited_node.store(true, Ordering::Relaxed);
+            log::warn!(
+                "the bridge does not carry nodes such as {}, which are limited to {}. To carry one, {HOW_TO_CROSS}",
+                node.full_name().escape_debug(),
+                limit(reach)
+            );
+        }
     }
 }
 

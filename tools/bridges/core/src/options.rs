@@ -3,6 +3,8 @@
 use crate::names::BridgeName;
 use crate::policy::TopicSetting;
 use crate::view::View;
+use shoal_rmw::Reach;
+use shoal_rmw::discovery::Discovery;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -66,12 +68,21 @@ impl Default for LinkOptions {
 }
 
 impl LinkOptions {
+    /// How far a Zenoh bridge reaches. A loopback address may lead to a router or a tunnel, so the bridge stays on this
+    /// computer only if its environment says so too.
+    pub fn reach(&self) -> Reach {
+        let is_local = self.listen.iter().chain(&self.connect).all(Address::is_loopback);
+        if is_local && Discovery::reach_of_environment() <= Reach::Localhost {
+            Reach::Localhost
+        } else {
+            Reach::NamedPeers
+        }
+    }
+
     /// Explains the problem if no other computer can reach the bridge.
     pub fn obstacle(&self) -> Option<String> {
-        let is_loopback =
-            |it: &Address| it.host == "localhost" || it.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
         let first = self.listen.first()?;
-        if !self.connect.is_empty() || !self.listen.iter().all(is_loopback) {
+        if !self.connect.is_empty() || !self.listen.iter().all(Address::is_loopback) {
             return None;
         }
         Some(format!(
@@ -144,6 +155,10 @@ impl FromStr for Address {
 }
 
 impl Address {
+    fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    }
+
     /// The prefix that Zenoh uses for this kind of address.
     pub fn protocol(&self) -> &'static str {
         if self.is_tls { "tls" } else { "tcp" }

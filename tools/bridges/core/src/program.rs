@@ -6,7 +6,7 @@ use crate::settings::Settings;
 use crate::status::status;
 use crate::supervisor;
 use clap::{CommandFactory, FromArgMatches, Parser};
-use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_rmw::{Context, ContextOptions};
 use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -150,8 +150,7 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
 
 /// Prints the status of each bridge in the domain.
 fn print_status(domain_id: usize, as_json: bool) -> Result<(), Failure> {
-    let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
-    let options = ContextOptions { domain_id, enclave, discovery, security_enforced: false };
+    let options = ContextOptions::new(domain_id);
     let bridges = status(&*Context::new(options)?)?;
     let mut out = std::io::stdout().lock();
     let written = if as_json {

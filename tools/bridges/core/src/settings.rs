@@ -17,9 +17,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use values::{Quota, Seconds, Text};
 
-/// The default address. Only programs on this computer can connect to it.
-const LOOPBACK: &str = "tcp/127.0.0.1:7447";
-
 /// The default of `--patience`.
 const DEFAULT_RECONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
@@ -56,8 +53,7 @@ pub struct Settings {
     #[arg(long)]
     pub forward: bool,
     /// Where others may connect, such as 0.0.0.0:7447 for all networks of this computer, or `[fd00::5]:7447`. If the
-    /// computer does not have the address yet, the bridge keeps trying (default: 127.0.0.1:7447, unless --connect is
-    /// given)
+    /// computer does not have the address yet, the bridge keeps trying. A Zenoh bridge needs --listen or --connect
     #[arg(long, value_name = "HOST:PORT")]
     pub listen: Vec<Text<Address>>,
     /// Connect to a bridge, or to a Zenoh router such as rmw_zenohd
@@ -129,6 +125,15 @@ pub enum SettingsError {
         /// The line, its text, and what is wrong with it.
         reason: String,
     },
+    /// A Zenoh bridge has no default address, because even a loopback address admits every user of the computer.
+    #[error("the bridge has no address: {}", shoal_rmw::ignored::HOW_TO_CONNECT)]
+    NoAddress,
+    /// The user has asked for SROS2, and an address has no TLS.
+    #[error(
+        "ROS_SECURITY_ENABLE is set, but {0} is not encrypted, and SROS2 does not apply to Zenoh: write tls/HOST:PORT \
+         and give certificates, or unset that variable for the bridge"
+    )]
+    Insecure(String),
     /// TLS needs all three files, or none.
     #[error("TLS needs --tls-authority, --tls-certificate and --tls-key: give all three")]
     Tls,
@@ -323,9 +328,14 @@ impl Settings {
         };
         let distinct =
             |endpoints: &Vec<Text<Address>>| Vec::from_iter(BTreeSet::from_iter(unwrap_texts(endpoints.clone())));
-        let (mut listen, connect) = (distinct(&self.listen), distinct(&self.connect));
+        let (listen, connect) = (distinct(&self.listen), distinct(&self.connect));
         if listen.is_empty() && connect.is_empty() {
-            listen.extend(LOOPBACK.parse::<Address>());
+            return Err(SettingsError::NoAddress);
+        }
+        if let Some(plain) = listen.iter().chain(&connect).find(|address| !address.is_tls)
+            && shoal_rmw::ignored::asks_for_security()
+        {
+            return Err(SettingsError::Insecure(plain.to_string()));
         }
         match (listen.iter().chain(&connect).find(|endpoint| endpoint.is_tls), &tls) {
             (Some(endpoint), None) => return Err(SettingsError::NoCertificates(endpoint.to_string())),
@@ -383,11 +393,11 @@ mod tests {
     }
 
     #[test]
-    fn it_listens_on_loopback_only_unless_told_otherwise() {
+    fn it_listens_only_where_it_is_told_to() {
         let listen = |settings: Settings| {
             Vec::from_iter(settings.options(3).expect("they are right").link.listen.iter().map(Address::to_string))
         };
-        assert_eq!(listen(Settings::default()), ["tcp/127.0.0.1:7447"]);
+        assert!(matches!(Settings::default().options(3), Err(SettingsError::NoAddress)));
         assert_eq!(
             listen(Settings { listen: endpoints(&["0.0.0.0:7000"]), ..Settings::default() }),
             ["tcp/0.0.0.0:7000"]
@@ -398,7 +408,8 @@ mod tests {
     #[test]
     fn a_setting_that_would_be_ignored_is_refused() {
         let message = |file| {
-            toml::from_str::<Settings>(file).expect("each value is right").options(0).expect_err(file).to_string()
+            let settings = Settings { listen: endpoints(&["127.0.0.1:7447"]), ..Settings::default() };
+            settings.over(toml::from_str(file).expect("each value is right")).options(0).expect_err(file).to_string()
         };
         assert!(message("deny = ['/a,peer=viewer']").contains("peers at tcp/127.0.0.1:7447 show none"));
         assert!(message("no-namespace = ['/tf']").contains("give --namespace"));

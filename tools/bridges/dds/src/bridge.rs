@@ -53,7 +53,7 @@ impl Program for Bridge {
     }
 
     fn start(options: Options) -> std::result::Result<Self, Failure> {
-        let environment = Environment::read(|name| std::env::var(name).unwrap_or_default())?;
+        let environment = Environment::read(shoal_rmw::ignored::value)?;
         if shoal_rmw::ignored::asks_for_security() {
             log::warn!("{}", environment.security_warning());
         }
@@ -62,12 +62,7 @@ impl Program for Bridge {
         if let Err(reason) = set_writer_defaults() {
             log::warn!("commands may be late on slow links, because the writers keep their defaults: {reason}");
         }
-        let member = Member::join(options.domain_id, DDS_NODE)?;
-        if environment.stays_on_this_computer() {
-            // Nodes that are limited to localhost warn that a bridge exposes them, unless this note says that it
-            // reaches no other computer. If the note cannot be written, the only harm is that needless warning.
-            let _ = member.context.write_note(shoal_rmw::tools::neighbours::localhost::LOCAL_BRIDGE, &[]);
-        }
+        let member = Member::join(options.domain_id, DDS_NODE, environment.discovery.reach())?;
         let mut bridge = Self {
             active: None,
             options,

@@ -3,52 +3,38 @@
 //! The bridge does not load rcl for that, because the rcl from PyPI works only inside a Python process.
 
 use crate::error::{Error, Result};
+use shoal_rmw::discovery::{Discovery, DiscoveryRange};
 use std::path::{Path, PathBuf};
 
 /// The RMW API stores the address of a static peer in 256 bytes, including a NUL.
 const MAX_PEER_LENGTH: usize = 255;
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum DiscoveryRange {
-    Off,
-    Localhost,
-    Subnet,
-    SystemDefault,
-}
-
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Environment {
-    pub(crate) range: DiscoveryRange,
-    pub(crate) static_peers: Vec<String>,
+    pub(crate) discovery: Discovery,
     is_localhost_only: bool,
     discovery_server: String,
     pub(crate) enclave: String,
     /// The folder with the enclave's keys and permissions. `None`: security is off.
     pub(crate) security_folder: Option<PathBuf>,
     pub(crate) enforces_security: bool,
-    has_cyclone_settings: bool,
 }
 
 impl Environment {
-    /// `variable` returns the value of an environment variable, or an empty string.
-    pub(crate) fn read(variable: impl Fn(&str) -> String) -> Result<Self> {
-        let is_localhost_only = variable("ROS_LOCALHOST_ONLY") == "1";
-        let range = match variable("ROS_AUTOMATIC_DISCOVERY_RANGE").as_str() {
-            _ if is_localhost_only => DiscoveryRange::Localhost,
-            "" | "SUBNET" => DiscoveryRange::Subnet,
-            "LOCALHOST" => DiscoveryRange::Localhost,
-            "OFF" => DiscoveryRange::Off,
-            "SYSTEM_DEFAULT" => DiscoveryRange::SystemDefault,
-            other => {
-                return Err(Error::Setting(format!(
-                    "ROS_AUTOMATIC_DISCOVERY_RANGE is {other:?}: set it to SUBNET, LOCALHOST, OFF or SYSTEM_DEFAULT"
-                )));
-            }
-        };
-        let peers = variable("ROS_STATIC_PEERS");
-        let static_peers: Vec<_> =
-            peers.split(';').filter(|peer| !peer.is_empty() && !is_localhost_only).map(str::to_owned).collect();
-        if let Some(peer) = static_peers.iter().find(|peer| peer.len() > MAX_PEER_LENGTH) {
+    /// `variable` returns the value of an environment variable that is set and not empty.
+    pub(crate) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
+        // That file often limits the nodes to some interfaces, and the bridge would use all.
+        if variable("CYCLONEDDS_URI").is_some() {
+            return Err(Error::Setting(
+                "CYCLONEDDS_URI is set, but the bridge uses Fast DDS, and would ignore the interfaces and peers in it. \
+                 Unset it for the bridge, and limit the bridge with ROS_AUTOMATIC_DISCOVERY_RANGE and ROS_STATIC_PEERS, \
+                 or with an XML profile of Fast DDS"
+                    .into(),
+            ));
+        }
+        let discovery = Discovery::read(&variable).map_err(Error::Setting)?;
+        let variable = |name| variable(name).unwrap_or_default();
+        if let Some(peer) = discovery.static_peers.iter().find(|peer| peer.len() > MAX_PEER_LENGTH) {
             return Err(Error::Setting(format!("{peer:?} in ROS_STATIC_PEERS is too long: separate the hosts with ;")));
         }
         let enclave = variable("ROS_SECURITY_ENCLAVE_OVERRIDE");
@@ -67,26 +53,19 @@ impl Environment {
         }
         let discovery_server = variable("ROS_DISCOVERY_SERVER");
         Ok(Self {
-            range,
-            static_peers,
-            is_localhost_only,
+            discovery,
+            is_localhost_only: variable("ROS_LOCALHOST_ONLY") == "1",
             discovery_server,
             enclave,
             security_folder,
             enforces_security,
-            has_cyclone_settings: !variable("CYCLONEDDS_URI").is_empty(),
         })
-    }
-
-    pub(crate) fn stays_on_this_computer(&self) -> bool {
-        let finds_no_host = self.static_peers.is_empty() && self.discovery_server.is_empty();
-        self.range == DiscoveryRange::Off || (self.range == DiscoveryRange::Localhost && finds_no_host)
     }
 
     /// If a variable keeps the bridge from discovering other computers: a sentence that explains that to the user.
     pub(crate) fn discovery_warning(&self) -> Option<String> {
-        let peers = if self.static_peers.is_empty() { "" } else { " and ROS_STATIC_PEERS" };
-        let effect = match self.range {
+        let peers = if self.discovery.static_peers.is_empty() { "" } else { " and ROS_STATIC_PEERS" };
+        let effect = match self.discovery.range {
             _ if self.is_localhost_only => "ROS_LOCALHOST_ONLY=1 limits discovery to this computer".to_owned(),
             DiscoveryRange::Localhost => {
                 format!("ROS_AUTOMATIC_DISCOVERY_RANGE=LOCALHOST limits discovery to this computer{peers}")
@@ -105,9 +84,6 @@ impl Environment {
         }
         if self.security_folder.is_some() {
             hints.push("with ROS_SECURITY_ENABLE=true, peers need keys of the same keystore".to_owned());
-        }
-        if self.has_cyclone_settings {
-            hints.push("the bridge does not read CYCLONEDDS_URI: list its peers in ROS_STATIC_PEERS".to_owned());
         }
         if has_interface_list() {
             hints.push("an XML profile of Fast DDS limits the bridge to some network interfaces".to_owned());
@@ -160,24 +136,14 @@ mod tests {
     use super::*;
 
     fn read(variables: &[(&str, &str)]) -> Result<Environment> {
-        Environment::read(|name| {
-            variables.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| value).into()
-        })
-    }
-
-    #[test]
-    fn localhost_only_overrides_the_range_and_the_peers() {
-        let peers = ("ROS_STATIC_PEERS", "a;10.0.0.2;");
-        let open = read(&[peers]).expect("valid");
-        assert_eq!((open.range, open.static_peers), (DiscoveryRange::Subnet, vec!["a".into(), "10.0.0.2".into()]));
-        let closed = read(&[peers, ("ROS_LOCALHOST_ONLY", "1")]).expect("valid");
-        assert_eq!((closed.range, closed.static_peers.len()), (DiscoveryRange::Localhost, 0));
+        Environment::read(|name| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).into()))
     }
 
     #[test]
     fn a_setting_that_would_open_the_network_by_mistake_is_refused() {
         let refusal = |variables| read(variables).expect_err("invalid").to_string();
         assert!(refusal(&[("ROS_AUTOMATIC_DISCOVERY_RANGE", "localhost")]).contains("\"localhost\""));
+        assert!(refusal(&[("CYCLONEDDS_URI", "file:///etc/loopback.xml")]).contains("CYCLONEDDS_URI is set"));
         let enforced =
             [("ROS_SECURITY_ENABLE", "true"), ("ROS_SECURITY_STRATEGY", "Enforce"), ("ROS_SECURITY_KEYSTORE", "/no")];
         assert!(refusal(&enforced).contains("/no/enclaves"));

@@ -139,7 +139,7 @@ impl Bridge {
     /// # Errors
     /// The domain cannot be joined, an endpoint cannot be used, or an address is in use.
     pub fn start(options: Options) -> Result<Self> {
-        let member = Member::join(options.domain_id, ZENOH_NODE)?;
+        let member = Member::join(options.domain_id, ZENOH_NODE, options.link.reach())?;
         let (domain, site, wake_up) = (options.view.domain_id, member.site, member.wake_up.clone());
         let (inbox, events) = Inbox::new(wake_up.clone());
         let links = Links::new(site, move || wake_up.trigger());

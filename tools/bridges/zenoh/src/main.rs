@@ -16,9 +16,6 @@ impl Program for Zenoh {
     }
 
     fn start(options: Options) -> Result<Self, Failure> {
-        if shoal_rmw::ignored::asks_for_security() {
-            log::warn!("ROS 2 security is enabled, but does not apply to this bridge. Use tls/ addresses and rules");
-        }
         Ok(Self(Bridge::start(options)?))
     }
 

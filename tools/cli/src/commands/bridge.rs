@@ -27,7 +27,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     // `--domain` and `--dir` before the word `bridge` apply to the bridge, too. SHOAL_DIR is set only if the user gave
     // a directory, because it turns off the warning about nodes with another /dev/shm.
     let mut command = Command::new(program(name));
-    command.env("ROS_DOMAIN_ID", place.domain()).args(&options.arguments);
+    command.env("ROS_DOMAIN_ID", place.id()?.to_string()).args(&options.arguments);
     match command.exec() {
         missing if missing.kind() == std::io::ErrorKind::NotFound => {
             Err(if name == DDS { Problem::NoDdsBridge } else { Problem::NoBridge })

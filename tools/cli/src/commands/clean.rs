@@ -92,7 +92,13 @@ fn reap(location: &DomainLocation, observer: &Observer, domain: &str, dry_run: b
         return Ok(dead.iter().map(|c| format!("{} would be removed", context_label(domain, c))).collect());
     }
     let DomainLocation { root, access } = location.clone();
-    let registry = Registry::join(&JoinOptions { root, access, domain: domain.to_owned(), enclave: "/".to_owned() })?;
+    let registry = Registry::join(&JoinOptions {
+        root,
+        access,
+        domain: domain.to_owned(),
+        enclave: "/".to_owned(),
+        scope: Default::default(),
+    })?;
     registry.sweep_now();
     let kept: Vec<u64> = self::dead(observer).iter().map(|c| c.id).collect();
     let outcome = |c: &ContextView| {

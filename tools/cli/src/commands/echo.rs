@@ -15,8 +15,8 @@ use shoal_client::{FirstMessages, FoundPublisher, Tap, TapOptions, ending_signal
 use shoal_rmw::action_names::{self, FEEDBACK};
 use shoal_rmw::tools::{Start, kept};
 use shoal_rmw::{
-    Context, ContextOptions, Discovery, Durability, EventKind, GuardCondition, Kind, Node, Reliability, Subscription,
-    TypeHash, TypeInfo, Waitable, graph, wait,
+    Context, ContextOptions, Durability, EventKind, GuardCondition, Kind, Node, Reliability, Subscription, TypeHash,
+    TypeInfo, Waitable, graph, wait,
 };
 use signal_hook::iterator::Signals;
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,8 +82,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     if !topic.split('/').skip(1).all(is_word) {
         return Err(Problem::Usage(format!("'{topic}' is not a topic name; `shoal ls` lists the topics")));
     }
-    let (domain_id, enclave, discovery) = (place.joinable()?, "/".into(), Discovery::SystemDefault);
-    let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
+    let context = Context::new(ContextOptions::of_tool(place.joinable()?)?)?;
     let name = format!("_shoal_echo_{}", std::process::id());
     let node = Node::new(&context, &name, "/")?;
     let awaited = Awaited::Message { topic: topic.clone(), node: name };

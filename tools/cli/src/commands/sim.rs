@@ -12,11 +12,11 @@ use std::process::ExitCode;
 /// Returns the exit status of the command.
 pub fn run(place: &place::Options, options: &Options) -> Result<ExitCode, Problem> {
     // Pass `--domain` on to the command, but leave an unset variable unset for the default domain.
-    if place.domain() != "0" || std::env::var_os("ROS_DOMAIN_ID").is_some() {
+    if place.id()? != 0 || std::env::var_os("ROS_DOMAIN_ID").is_some() {
         // SAFETY: no other thread runs yet.
         #[expect(unsafe_code)]
         unsafe {
-            std::env::set_var("ROS_DOMAIN_ID", place.joinable()?.to_string())
+            std::env::set_var("ROS_DOMAIN_ID", place.id()?.to_string())
         };
     }
     Ok(shoal_sim::run(options, &Host { domains: place.location()?.root, find_nodes }))

@@ -247,7 +247,9 @@ pub enum Cause {
     // The other side is missing.
     Ended,
     DiscoveryOff,
+    Limited,
     Domain,
+    NetworkNamespace,
     User,
     Name,
     Bridge,

@@ -11,8 +11,8 @@ use crate::problem::Problem;
 use shoal_message::msg::parse_definition;
 use shoal_message::{CDR_LITTLE_ENDIAN, CdrCursor, CdrWriter, Scalar};
 use shoal_rmw::{
-    Client, Context, ContextOptions, Discovery, Encapsulation, Error, Kind, Node, Outgoing, Publisher, Qos, TypeInfo,
-    Waitable, graph, wait,
+    Client, Context, ContextOptions, Encapsulation, Error, Kind, Node, Outgoing, Publisher, Qos, TypeInfo, Waitable,
+    graph, wait,
 };
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -46,8 +46,7 @@ impl DoctorNode {
                 owner_name(domain.owner)
             )));
         }
-        let (domain_id, enclave, discovery) = (place.joinable()?, "/".into(), Discovery::SystemDefault);
-        let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
+        let context = Context::new(ContextOptions::of_tool(place.joinable()?)?)?;
         Ok(DoctorNode(Node::new(&context, OWN_NODE, "/")?))
     }
 

@@ -3,6 +3,7 @@
 use nix::time::ClockId;
 use nix::unistd::Pid;
 use shoal_rmw::machine;
+use shoal_rmw::tools::{DomainName, domain_id};
 use shoal_shm::procfs;
 use std::collections::HashMap;
 use std::ffi::OsStr;
@@ -76,11 +77,11 @@ impl Process {
         Some(entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
-    /// Whether the process was started with this `ROS_DOMAIN_ID`. True if its environment cannot be read.
-    pub fn has_domain_id(&self, id: &str) -> bool {
+    /// Whether the process was started with the `ROS_DOMAIN_ID` of this domain. True if its environment cannot be read.
+    pub fn has_domain_id(&self, domain: &str) -> bool {
         let Some(variables) = self.variables() else { return true };
-        shoal_rmw::tools::domain_id(variables.get("ROS_DOMAIN_ID").map_or("", String::as_str))
-            .is_ok_and(|own| own.to_string() == id)
+        let own = domain_id(variables.get("ROS_DOMAIN_ID").map_or("", String::as_str));
+        own.is_ok_and(|own| DomainName::parse(domain).is_some_and(|name| name.id() == own))
     }
 
     /// Whether the process has the network namespace of this process. True if that cannot be read, unless the process

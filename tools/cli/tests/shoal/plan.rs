@@ -5,7 +5,7 @@
 //! after its name, a peer has a simulated clock that begins at that time.
 
 use shoal_rmw::{
-    Client, Context, ContextOptions, Discovery, Durability, History, Node, Publisher, Qos, Reliability, Service,
+    Client, Context, ContextOptions, Durability, History, Node, Publisher, Qos, Reach, Reliability, Scope, Service,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo,
 };
 use shoal_test_fixtures::Bytes;
@@ -113,9 +113,13 @@ fn bridge_that_denies(context: &Arc<Context>, topic: &str) -> Arc<Node> {
 
 fn context(words: &[&str]) -> Arc<Context> {
     let domain_id = value(words, "domain").map_or(0, |number| number.parse().expect("a number"));
-    let ranges = [("off", Discovery::Off), ("localhost", Discovery::Localhost)];
-    let discovery = ranges.iter().find(|(word, _)| words.contains(word)).map_or(Discovery::SystemDefault, |it| it.1);
-    let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
+    let scopes = [
+        ("off", Scope::Node(Reach::Off)),
+        ("localhost", Scope::Node(Reach::Localhost)),
+        ("network", Scope::Bridge(Reach::Network)),
+    ];
+    let scope = scopes.iter().find(|(word, _)| words.contains(word)).map_or_else(Scope::default, |it| it.1);
+    let options = ContextOptions { scope, ..ContextOptions::new(domain_id) };
     Context::new(options).expect("the domain can be joined")
 }
 

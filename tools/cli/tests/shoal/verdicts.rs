@@ -253,9 +253,9 @@ fn a_node_that_is_limited_to_localhost_is_named_only_beside_a_bridge() {
     let root = Root::new();
     let _peers = ["test localhost; pub /cmd_vel", "base; pub /odom"].map(|plan| Peer::start(&root, plan));
     let warned =
-        || doctor(&root).into_iter().find(|finding| finding["cause"] == "bridge").map(|it| it["nodes"].clone());
+        || doctor(&root).into_iter().find(|finding| finding["cause"] == "limited").map(|it| it["nodes"].clone());
     assert_eq!(warned(), None);
-    let _bridge = Peer::start(&root, "b; bridge _shoal_bridge");
+    let _bridge = Peer::start(&root, "b network; bridge _shoal_bridge");
     assert_eq!(warned(), Some(serde_json::json!(["/test"])));
 }
 

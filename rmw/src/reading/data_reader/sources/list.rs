@@ -119,7 +119,11 @@ impl SourceList {
         create: impl Fn(&ReaderSetup, &Found<'_>) -> Source,
     ) -> ScanResult {
         let mut result = ScanResult::default();
+        let registry = setup.context.registry();
         let visit = &mut |found: Found<'_>| {
+            if !registry.sees(&found) {
+                return;
+            }
             // Only a publisher may ask for acknowledgements. A service cannot have a table of acknowledgements: its
             // registry cell stores the location of its responses in place of that table's location.
             result.needs_acks |= setup.writer_kind == Kind::Publisher && found.hot.qos().asks_progress();
@@ -131,7 +135,6 @@ impl SourceList {
                 result.has_new = true;
             }
         };
-        let registry = setup.context.registry();
         let Channel { topic, match_key } = setup.channel;
         match classes {
             ALL_CLASSES => registry.graph().for_each_matching(setup.writer_kind, topic, match_key, visit),

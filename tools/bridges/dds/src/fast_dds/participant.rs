@@ -5,9 +5,10 @@ use super::interposition::checks::Setup;
 use super::plugin::{Handle, Plugin, c_string, other_distribution, string};
 use super::{qos, sys};
 use crate::entity::{Guid, ParticipantId};
-use crate::environment::{DiscoveryRange, Environment};
+use crate::environment::Environment;
 use crate::error::Result;
 use parking_lot::RwLock;
+use shoal_rmw::discovery::DiscoveryRange;
 use shoal_rmw::{Qos, TypeHash};
 use std::ffi::c_char;
 use std::ptr::null_mut;
@@ -66,7 +67,7 @@ impl ParticipantFactory {
         let address = |peer: &String| sys::rmw_peer_address_t {
             peer_address: std::array::from_fn(|index| peer.as_bytes().get(index).map_or(0, |byte| *byte as c_char)),
         };
-        let mut peers: Vec<_> = environment.static_peers.iter().map(address).collect();
+        let mut peers: Vec<_> = environment.discovery.static_peers.iter().map(address).collect();
         // SAFETY: all pointers refer to initialized values, and each address ends with a NUL because `Environment` limits
         // its length. `rmw_init` copies the options with all that they point to. They own nothing that has to be freed.
         unsafe {
@@ -76,7 +77,7 @@ impl ParticipantFactory {
             let (discovery, security) = (&mut options.discovery_options, &mut options.security_options);
             discovery.static_peers = peers.as_mut_ptr();
             discovery.static_peers_count = peers.len();
-            discovery.automatic_discovery_range = match environment.range {
+            discovery.automatic_discovery_range = match environment.discovery.range {
                 DiscoveryRange::Off => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_OFF,
                 DiscoveryRange::Localhost => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST,
                 DiscoveryRange::Subnet => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SUBNET,

@@ -179,9 +179,10 @@ fn a_new_bridge_warns_of_the_time_without_one() {
 }
 
 #[test]
-fn a_bridge_warns_that_sros2_does_not_protect_it() {
-    let bridge = Process::of(program(domain(), &["--listen", &endpoint()]).env("ROS_SECURITY_ENABLE", "true"));
-    assert_eq!(bridge.until_said("security is enabled, but does not apply to this bridge"), 1);
+fn a_bridge_with_sros2_refuses_an_address_without_tls() {
+    let mut bridge = program(domain(), &["--listen", &endpoint()]);
+    let output = bridge.env("ROS_SECURITY_ENABLE", "true").output().expect("it runs");
+    assert!(output.status.code() == Some(2) && said(&output).contains("is not encrypted"), "{}", said(&output));
 }
 
 #[test]
@@ -190,13 +191,17 @@ fn wrong_settings_say_what_is_wrong() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
     for (arguments, word) in [
         (&["--connect", "7447"][..], "HOST:PORT"),
+        (&[], "has no address"),
         (&["--allow", "scan"], "'scan' names nothing"),
         (&["--connect", "tls/127.0.0.1:1"], "needs certificates"),
         (&["--topic", "/t,rate=fast"], "'rate=fast' cannot be used"),
         (&["--listen", &taken.local_addr().expect("it is bound").to_string()], "the port is in use"),
         (&["--patience", "-1"], "'-1' is no time"),
         (&["--config", "/dev/zero"], "has more than"),
-        (&["--tls-authority=a", "--tls-certificate=b", "--tls-key=c"], "nothing would be encrypted"),
+        (
+            &["--connect=127.0.0.1:1", "--tls-authority=a", "--tls-certificate=b", "--tls-key=c"],
+            "nothing would be encrypted",
+        ),
         (&["--connect=tls/127.0.0.1:1", "--tls-authority=/dev/null", "--tls-certificate=b", "--tls-key=c"], "PEM"),
         (&["--config", "/nowhere.toml"], "/nowhere.toml"),
     ] {

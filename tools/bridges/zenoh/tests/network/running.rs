@@ -65,7 +65,8 @@ impl Running {
     }
 
     fn with(domain_id: usize, link: LinkOptions) -> Running {
-        let options = Options { domain_id, link, ..Settings::default().options(0).expect("the defaults are right") };
+        let settings = Settings { connect: vec!["127.0.0.1:1".parse().expect("an address")], ..Settings::default() };
+        let options = Options { domain_id, link, ..settings.options(0).expect("the defaults are right") };
         let mut bridge = Bridge::start(options).expect("a bridge");
         let stop = bridge.stopper();
         let thread = std::thread::spawn(move || {

@@ -151,6 +151,9 @@ impl MissingPeer<'_> {
             let advice =
                 format!("if they belong to one robot, start {} again after: export ROS_DOMAIN_ID={a}", there.node());
             note(what, advice).cause(Cause::Domain)
+        } else if domain.network() != other.network() {
+            let what = format!("{start} {present} and {} are in different network namespaces", there.node());
+            note(what, HOW_TO_SHARE_NETWORK).cause(Cause::NetworkNamespace)
         } else {
             let what = format!(
                 "{start} {present} belongs to {}, and {} to {}",
@@ -226,6 +229,9 @@ pub fn other_shm(domain: u64) -> Finding {
     );
     note(what, HOW_TO_SHARE).cause(Cause::OtherShm)
 }
+
+pub const HOW_TO_SHARE_NETWORK: &str =
+    "if they belong to one robot, start all of them again after: export SHOAL_DIR=/dev/shm";
 
 pub const HOW_TO_SHARE_DOMAIN: &str =
     "start both as one user, or both with SHOAL_GROUP set to a group that both users are in (export SHOAL_GROUP=…)";

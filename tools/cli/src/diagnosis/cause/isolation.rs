@@ -2,15 +2,15 @@
 //! directory or middleware.
 
 use super::Cause;
-use super::absent::{HOW_TO_SHARE_DOMAIN, other_shm};
+use super::absent::{HOW_TO_SHARE_DOMAIN, HOW_TO_SHARE_NETWORK, other_shm};
 use super::node_state::described;
 use crate::diagnosis::finding::{Finding, note};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
 use shoal_rmw::machine::SERVICES_ROOT;
-use shoal_rmw::tools::DomainLocation;
 use shoal_rmw::tools::neighbours::{self, HOW_TO_JOIN_SERVICES, NodeOwner, neighbours, service_domains};
+use shoal_rmw::tools::{DomainLocation, DomainName};
 use std::path::Path;
 
 /// The nodes with this domain ID that belong to other users, to the systemd units, or to another `/dev/shm`.
@@ -62,14 +62,17 @@ pub fn has_nodes(domain: &Domain) -> bool {
 /// A finding that this user has nodes with other domain IDs.
 pub fn other_domains(host: &Host, domain: &str) -> Option<Finding> {
     let others = host.domains.iter().filter(|other| other.is_ours && other.name != domain && has_nodes(other));
-    let names = distinct(others.map(|other| other.name.clone()));
-    let first = names.first()?;
+    let names = distinct(others.clone().map(|other| other.name.clone()));
+    let first = others.min_by_key(|other| &other.name)?;
     let what = format!("this shell uses domain {domain}, but the nodes run in domain {}", list(&names));
-    // With discovery off, each process has a private domain, whose name contains `.off-`.
-    Some(if first.contains(".off-") {
+    Some(if first.is_private() {
         note(what, "unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start them again").cause(Cause::DiscoveryOff)
+    } else if DomainName::parse(domain).is_some_and(|own| own.id().to_string() == first.number()) {
+        let advice = format!("to inspect them: shoal -d {} ls. To let nodes meet, {HOW_TO_SHARE_NETWORK}", first.name);
+        let advice = if first.network().is_some() { advice } else { "export SHOAL_DIR=/dev/shm".to_owned() };
+        note(what + ", in another network namespace", advice).cause(Cause::NetworkNamespace)
     } else {
-        note(what, format!("export ROS_DOMAIN_ID={first}")).cause(Cause::Domain)
+        note(what, format!("export ROS_DOMAIN_ID={}", first.number())).cause(Cause::Domain)
     })
 }
 

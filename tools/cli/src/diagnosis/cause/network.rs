@@ -1,13 +1,14 @@
 //! Findings about the connection to other computers: whether a bridge runs, and whether it has peers.
 
 use super::Cause;
-use crate::diagnosis::finding::{Finding, Level, note, ok, wrong};
-use crate::diagnosis::observe::{Domain, Host, full_name};
+use crate::diagnosis::finding::{Finding, Level, Verdict, note, ok, wrong};
+use crate::diagnosis::observe::{Domain, Endpoint, Host, full_name};
 use crate::format::{count, distinct, list};
 use shoal_bridge_core::status::Status;
-use shoal_registry::Detail;
+use shoal_registry::{Detail, Scope};
+use shoal_rmw::discovery::{HOW_TO_CROSS, limit};
 use shoal_rmw::ignored::{self, HOW_TO_CONNECT};
-use shoal_rmw::tools::neighbours::localhost::{self, DDS_NODE, ZENOH_NODE};
+use std::collections::HashSet;
 
 const NO_BRIDGE: &str = "no bridge runs, so no other computer is connected (for one on DDS: shoal bridge --dds)";
 
@@ -32,17 +33,45 @@ pub fn problems(host: &Host, domain_id: &str) -> Vec<Finding> {
     other_computers(host, domain_id).into_iter().filter(|finding| finding.level < Level::Ok).collect()
 }
 
-/// A note on the nodes that are limited to localhost, if a bridge passes their messages on.
+/// A note on the nodes whose discovery is limited, if a bridge does not carry them for that reason.
 pub fn limited_nodes(domain: &Domain) -> Option<Finding> {
-    let is_bridge = |node: &&Detail| [DDS_NODE, ZENOH_NODE].contains(&&*node.name);
-    domain
-        .snapshot
-        .nodes()
-        .filter(is_bridge)
-        .find(|bridge| localhost::reaches_other_computers(domain.dir(), bridge.ctx_id))?;
-    let nodes = distinct(domain.snapshot.nodes().filter(|node| localhost::is_limited(node)).map(full_name));
-    let finding = note(localhost::warning(&list(&nodes)), localhost::HOW_TO_ISOLATE).cause(Cause::Bridge);
-    (!nodes.is_empty()).then(|| finding.nodes(nodes))
+    let scopes: HashSet<Scope> = domain.snapshot.nodes().map(|node| node.scope).collect();
+    let is_left_out = |node: &&Detail| limit_of(node).is_some() && scopes.iter().any(|scope| !scope.sees(node.scope));
+    let limited: Vec<&Detail> = domain.snapshot.nodes().filter(is_left_out).collect();
+    let limits = distinct(limited.iter().filter_map(|node| limit_of(node)).map(str::to_owned));
+    let nodes = distinct(limited.into_iter().map(full_name));
+    let what =
+        format!("a bridge does not carry {}, whose discovery is limited to {}", list(&nodes), limits.join(" or "));
+    (!nodes.is_empty()).then(|| note(what, how_to_cross()).cause(Cause::Limited).nodes(nodes))
+}
+
+/// A finding if one endpoint is behind a bridge that reaches further than the other endpoint's node allows.
+pub fn kept_apart(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Finding> {
+    if sender.detail.scope.sees(reader.detail.scope) {
+        return None;
+    }
+    let (local, remote) = if limit_of(sender.detail).is_some() { (sender, reader) } else { (reader, sender) };
+    let what = format!(
+        "the bridge does not connect {} with {} on {}, because {0} is limited to {}",
+        local.node(),
+        remote.node(),
+        local.detail.name,
+        limit_of(local.detail)?
+    );
+    let finding = note(what, how_to_cross()).cause(Cause::Limited).verdict(Verdict::No);
+    Some(finding.topic(&local.detail.name).nodes([sender.node(), reader.node()]))
+}
+
+/// How far the node of an entity may reach, in words. `None` for the entities of a bridge.
+fn limit_of(entity: &Detail) -> Option<&'static str> {
+    match entity.scope {
+        Scope::Node(reach) => Some(limit(reach)),
+        Scope::Bridge(_) => None,
+    }
+}
+
+fn how_to_cross() -> String {
+    format!("if that is not intended, {HOW_TO_CROSS}")
 }
 
 /// Reports a bridge's connections, and any known reason why other peers cannot connect.

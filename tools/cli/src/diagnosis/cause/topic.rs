@@ -7,7 +7,7 @@
 
 use super::absent::MissingPeer;
 use super::mismatch::{ignores_its_own, is_match, obstacle};
-use super::{Cause, delivery};
+use super::{Cause, delivery, network};
 use crate::diagnosis::finding::{Finding, Level, Verdict, remark};
 use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
@@ -100,7 +100,7 @@ impl<'a> Topic<'a> {
 
     /// The senders whose messages to this reader would pass through this computer.
     pub fn senders_for(&self, reader: Endpoint<'a>) -> impl Iterator<Item = Endpoint<'a>> + '_ {
-        self.senders.iter().copied().filter(move |sender| !are_both_remote(*sender, reader))
+        self.senders.iter().copied().filter(move |sender| may_meet(*sender, reader))
     }
 
     /// Returns this topic, or `None` if nobody uses the name.
@@ -112,6 +112,9 @@ impl<'a> Topic<'a> {
     pub fn absence(&self, is_asked: bool) -> Option<Finding> {
         if self.is_background() && !is_asked {
             return None;
+        }
+        if let Some(finding) = self.kept_apart(is_asked) {
+            return Some(finding);
         }
         let [sender, reader] = self.kind.kinds();
         let nodes = self.readers_in(Role::Node);
@@ -146,6 +149,13 @@ impl<'a> Topic<'a> {
         is_active.then(|| crash.topic(self.name))
     }
 
+    /// A finding if a limit of discovery keeps a reader from a sender. Unless the user has asked, only a reader without
+    /// another sender counts.
+    fn kept_apart(&self, is_asked: bool) -> Option<Finding> {
+        let mut readers = self.readers.iter().filter(|reader| is_asked || self.senders_for(**reader).next().is_none());
+        readers.find_map(|reader| self.senders.iter().find_map(|sender| network::kept_apart(*sender, *reader)))
+    }
+
     fn missing(&self, missing: Kind, ends: Vec<Endpoint<'a>>) -> MissingPeer<'a> {
         MissingPeer { host: self.host, domain: self.domain, name: self.name, ends, missing }
     }
@@ -176,7 +186,7 @@ impl<'a> Topic<'a> {
 
     /// The readers that match a sender.
     pub fn readers_of(&self, sender: Endpoint<'_>) -> Vec<Endpoint<'a>> {
-        let fits = |reader: &Endpoint<'a>| is_match(sender.detail, reader.detail) && !are_both_remote(sender, *reader);
+        let fits = |reader: &Endpoint<'a>| is_match(sender.detail, reader.detail) && may_meet(sender, *reader);
         self.readers.iter().copied().filter(fits).collect()
     }
 
@@ -228,10 +238,11 @@ impl<'a> Topic<'a> {
     }
 }
 
-/// Two remote endpoints communicate directly, so this computer cannot see what they exchange. The
-/// messages of a forwarded endpoint do pass this computer, and that endpoint has no remote identity.
-fn are_both_remote(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
-    remote_identity(sender.detail).is_some() && remote_identity(reader.detail).is_some()
+/// Whether messages between two endpoints would pass through this computer. Two remote endpoints communicate directly.
+/// The messages of a forwarded endpoint do pass this computer, and that endpoint has no remote identity.
+fn may_meet(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
+    let are_both_remote = remote_identity(sender.detail).is_some() && remote_identity(reader.detail).is_some();
+    !are_both_remote && sender.detail.scope.sees(reader.detail.scope)
 }
 
 /// Drops outdated proxies. DDS announces a service without a type hash, and a bridge creates a second proxy once it

@@ -17,7 +17,7 @@ use shoal_client::peek::{Lag, Peek, Responses, SamplePreview};
 use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
 use shoal_rmw::Deadline;
 use shoal_rmw::tools::neighbours::NodeOwner;
-use shoal_rmw::tools::{read_note, remote_identity};
+use shoal_rmw::tools::{DomainName, read_note, remote_identity};
 use shoal_shm::segment::DomainDir;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
@@ -239,7 +239,15 @@ impl Domain {
 
     /// Whether `ROS_AUTOMATIC_DISCOVERY_RANGE=OFF` created the domain for one process alone.
     pub fn is_private(&self) -> bool {
-        self.name.contains(".off-")
+        matches!(DomainName::parse(&self.name), Some(DomainName::Private { .. }))
+    }
+
+    /// The inode number of the separate network namespace whose processes use this domain.
+    pub fn network(&self) -> Option<u64> {
+        match DomainName::parse(&self.name)? {
+            DomainName::OfNetwork { namespace, .. } => Some(namespace),
+            DomainName::Shared(_) | DomainName::Private { .. } => None,
+        }
     }
 
     /// The value of `ROS_DOMAIN_ID`.

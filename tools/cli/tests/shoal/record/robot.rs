@@ -4,8 +4,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use shoal_message::msg::parse_definition;
 use shoal_rmw::{
-    CDR_LITTLE_ENDIAN, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing,
-    Publisher, Qos, Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, wait,
+    CDR_LITTLE_ENDIAN, Context, ContextOptions, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
+    Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, wait,
 };
 use shoal_test_support::{Machine, Process, TempDir, domain_root, patience, supervised};
 use std::path::{Path, PathBuf};
@@ -28,8 +28,7 @@ impl Robot {
         static NEXT: AtomicUsize = AtomicUsize::new(1);
         domain_root();
         let domain = NEXT.fetch_add(1, Ordering::Relaxed);
-        let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
-        let options = ContextOptions { domain_id: domain, enclave, discovery, security_enforced: false };
+        let options = ContextOptions::new(domain);
         let context = Context::new(options).expect("the domain can be joined");
         let node = Node::new(&context, "robot", "/").expect("a node");
         Robot { domain, context, node, folder: TempDir::on_disk(), machine: Machine::with_files(&[]) }

@@ -5,7 +5,7 @@ use super::written::{self, Mode, five};
 use mcap::records::MessageHeader;
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use shoal_rmw::{Context, ContextOptions, Discovery, History, Node, Publisher, Qos, Subscription, Waitable, wait};
+use shoal_rmw::{Context, ContextOptions, History, Node, Publisher, Qos, Subscription, Waitable, wait};
 use shoal_test_support::{Process, domain_root, mount, privileged, until};
 use std::process::Stdio;
 use std::sync::Arc;
@@ -24,8 +24,7 @@ fn in_small_memory(test: impl FnOnce(&Robot)) {
 
 /// A node in a context of its own.
 pub fn node(robot: &Robot, name: &str) -> Arc<Node> {
-    let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
-    let options = ContextOptions { domain_id: robot.domain, enclave, discovery, security_enforced: false };
+    let options = ContextOptions::new(robot.domain);
     Node::new(&Context::new(options).expect("the domain can be joined"), name, "/").expect("a node")
 }
 
