@@ -33,7 +33,7 @@ fn requests(robot: &Robot, topic: &str) -> Vec<(Reliability, Durability)> {
 #[test]
 fn the_recorder_requests_what_each_publisher_behind_a_bridge_offers_and_writes_each_message_once() {
     let robot = Robot::new();
-    let remote = Node::new_remote(robot.node.context(), "laptop", "/", 7).expect("a node");
+    let remote = robot.remote_node();
     let map = Publisher::new(&remote, "/t", number(), latched(1)).expect("a publisher");
     publish(&map, 0..1);
     let mut recorder = robot.record_on_command(&["/t"]);
@@ -58,7 +58,7 @@ fn the_recorder_requests_what_each_publisher_behind_a_bridge_offers_and_writes_e
 #[test]
 fn overrides_limit_what_the_recorder_requests_of_a_bridge() {
     let robot = Robot::new();
-    let remote = Node::new_remote(robot.node.context(), "laptop", "/", 7).expect("a node");
+    let remote = robot.remote_node();
     let _map = Publisher::new(&remote, "/t", number(), latched(1)).expect("a publisher");
     let text = "/t: {reliability: best_effort, durability: volatile}";
     std::fs::write(robot.folder.join("qos.yaml"), text).expect("a file");

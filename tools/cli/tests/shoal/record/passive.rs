@@ -4,7 +4,7 @@ use super::bag::numbers;
 use super::black_box::{numbers_in, saved};
 use super::robot::{Robot, clock, files, latched, number, publish};
 use nix::sys::signal::Signal;
-use shoal_rmw::{EventKind, History, Kind, Node, Publisher, Qos, Status, graph};
+use shoal_rmw::{EventKind, History, Kind, Publisher, Qos, Status, graph};
 use shoal_test_support::until;
 
 #[test]
@@ -41,7 +41,7 @@ fn no_node_counts_or_matches_a_passive_recorder() {
 fn a_stopped_passive_recorder_holds_up_no_publisher_and_counts_its_losses() {
     const SENT: u64 = 3000;
     let robot = Robot::new();
-    let remote = Node::new_remote(robot.node.context(), "remote", "/", 1).expect("a node");
+    let remote = robot.remote_node();
     let qos = Qos { history: History::KeepAll, ..Qos::default() };
     let proxy = Publisher::new(&remote, "/t", number(), qos).expect("a publisher");
     let mut recorder = robot.record(&["/t", "--passive", "--buffer", "1k"]);

@@ -5,7 +5,7 @@ use nix::unistd::Pid;
 use shoal_message::msg::parse_definition;
 use shoal_rmw::{
     CDR_LITTLE_ENDIAN, Context, ContextOptions, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
-    Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, wait,
+    Reach, Scope, Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, wait,
 };
 use shoal_test_support::{Machine, Process, TempDir, domain_root, patience, supervised};
 use std::path::{Path, PathBuf};
@@ -32,6 +32,12 @@ impl Robot {
         let context = Context::new(options).expect("the domain can be joined");
         let node = Node::new(&context, "robot", "/").expect("a node");
         Robot { domain, context, node, folder: TempDir::on_disk(), machine: Machine::with_files(&[]) }
+    }
+
+    /// A node of another computer, in the context of a bridge.
+    pub fn remote_node(&self) -> Arc<Node> {
+        let options = ContextOptions { scope: Scope::Bridge(Reach::Network), ..ContextOptions::new(self.domain) };
+        Node::new_remote(&Context::new(options).expect("the domain can be joined"), "laptop", "/", 7).expect("a node")
     }
 
     pub fn publisher(&self, topic: &str, qos: Qos) -> Arc<Publisher> {
