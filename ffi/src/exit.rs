@@ -64,6 +64,7 @@ pub fn watch(context: &Arc<ContextData>) {
         unsafe { on_exit(handle_status, std::ptr::null_mut()) };
     }
     report_failure_of_worker(handle_status);
+    signal_handler::record_signal_mask();
     WAS_INTERRUPTED.store(false, Ordering::Relaxed);
     // Declared first, to be dropped after the locks: in a forked child, that may destroy a context of the parent.
     let mut finalized = Vec::new();

@@ -4,16 +4,25 @@
 //! The interrupted call may hold any lock, also that of `malloc`. A flag for each thread would slow every call down, so
 //! the exit handler walks the stack instead, and searches for a frame of the plugin below a signal frame.
 //!
+//! After a crash the stack may be damaged, and walking it would crash again. So an exit from the handler of a fault
+//! always counts as an interruption. The kernel blocks a signal while its handler runs, which reveals such a handler.
+//!
 //! A call of the same thread that needs the interrupted publisher or subscription fails. As on DDS, the exit can still
 //! hang in a lock of rclcpp, or in a destructor that joins a thread which needs that entity.
 
 use std::ffi::{c_int, c_void};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use shoal_rmw::Error;
 
 /// Whether the process exits in a signal handler that has interrupted a call of the plugin.
 static IS_CALL_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// The signals of a crash.
+const FAULTS: [c_int; 5] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGABRT];
+
+/// How many of the [`FAULTS`] the program blocks outside of signal handlers, as one that uses `sigwait` may.
+static USUALLY_BLOCKED: AtomicUsize = AtomicUsize::new(0);
 
 /// `_URC_NO_REASON`: the unwinder goes on to the next frame.
 const CONTINUE: c_int = 0;
@@ -35,9 +44,25 @@ struct Search {
     has_found_call: bool,
 }
 
+/// Call this when a context is created.
+pub fn record_signal_mask() {
+    USUALLY_BLOCKED.store(blocked_faults(), Ordering::Relaxed);
+}
+
 /// Call this in an exit handler, before the program's static destructors run.
 pub fn begin_exit() {
-    IS_CALL_INTERRUPTED.store(has_interrupted_a_call(), Ordering::Relaxed);
+    let has_crashed = blocked_faults() > USUALLY_BLOCKED.load(Ordering::Relaxed);
+    IS_CALL_INTERRUPTED.store(has_crashed || has_interrupted_a_call(), Ordering::Relaxed);
+}
+
+/// How many of the [`FAULTS`] the calling thread blocks.
+fn blocked_faults() -> usize {
+    // SAFETY: all zeros are a valid `sigset_t`. Without a new mask, `pthread_sigmask` only reads the current one.
+    unsafe {
+        let mut blocked: libc::sigset_t = std::mem::zeroed();
+        libc::pthread_sigmask(libc::SIG_BLOCK, std::ptr::null(), &mut blocked);
+        FAULTS.into_iter().filter(|signal| libc::sigismember(&blocked, *signal) == 1).count()
+    }
 }
 
 /// Call this before destroying anything. During an `exit` that has interrupted a call, that call never releases its

@@ -100,3 +100,22 @@ fn exits_during_a_take() {
     unsafe { sys::rmw_take_serialized_message(subscription, &mut message, &mut false, null_mut()) };
     panic!("the take was not interrupted");
 }
+
+#[test]
+fn an_exit_from_a_crash_handler_runs_the_exit_handlers_although_the_stack_cannot_be_walked() {
+    let root = TempDir::in_shared_memory();
+    run(role("exits_after_a_call_through_a_dangling_pointer").env("SHOAL_DIR", root.path()));
+}
+
+#[test]
+#[ignore = "role"]
+fn exits_after_a_call_through_a_dangling_pointer() {
+    extern "C" fn succeed() {
+        // SAFETY: takes no pointer.
+        unsafe { libc::_exit(0) };
+    }
+    let message = prepare(succeed);
+    // SAFETY: the call faults at once, because the page is protected, and the signal handler does not return.
+    unsafe { std::mem::transmute::<*mut u8, extern "C" fn()>(message.buffer.add(READABLE))() };
+    panic!("the call did not crash");
+}
