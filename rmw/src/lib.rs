@@ -32,6 +32,7 @@ pub use domain::matching::{FindType, describe_process};
 #[doc(hidden)]
 pub use domain::wakeup::adaptive_spin::sleep_at_once;
 pub use entities::client::Client;
+pub use entities::endpoint::TOPIC_NAME_MAX;
 pub use entities::events::Event;
 pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::extensions::attachments::read_endpoint_note;

@@ -22,7 +22,7 @@ pub use crate::domain::place::{DomainLocation, DomainName, domain_id};
 pub use crate::values::clock::wall_at;
 pub use crate::values::config::file::{configured_journals, configured_qos};
 pub use crate::values::config::qos::QosOverride;
-pub use crate::values::config::text::{full_name as toml_name, toml_error, toml_text};
+pub use crate::values::config::text::{full_name as toml_name, read_text, toml_error};
 
 // Tapping
 pub use crate::domain::extensions::keys::{MAX_KEYS, installed_keys};

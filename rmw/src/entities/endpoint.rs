@@ -2,26 +2,26 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{History, Kind, Qos, Registration, SERVICE_DEPTH, SlotId, TopicHash, match_key};
+use shoal_registry::{KEEP_ALL_DEPTH, Kind, Qos, Registration, SERVICE_DEPTH, SlotId, TopicHash, match_key};
 
-use crate::domain::matching::Channel;
+use crate::domain::matching::{Channel, kept};
 use crate::entities::node::Node;
 use crate::values::error::{Error, Result};
 use crate::values::messages::TypeInfo;
 
 /// Longest topic or service name in bytes (`RMW_TOPIC_MAX_NAME_LENGTH`).
-const TOPIC_NAME_MAX: usize = 247;
+pub const TOPIC_NAME_MAX: usize = 247;
 
 /// `rmw_qos_profile_services_default`'s depth.
 const SERVICES_DEFAULT_DEPTH: u32 = 10;
 
 /// How many unread requests a service keeps of each client, and how many unread responses a client keeps of each
-/// service. A KEEP_LAST depth below that of the default QoS profile is used as it is. Any other profile gets the
-/// maximum, because a user who sends eleven requests with the default profile wants eleven responses.
+/// service. A KEEP_LAST depth below that of the default QoS profile is used as it is. Any other profile gets at least
+/// [`SERVICE_DEPTH`], because a user who sends eleven requests with the default profile wants eleven responses.
 pub(crate) fn unread_per_peer(qos: &Qos) -> u32 {
-    match qos.history {
-        History::KeepLast if qos.depth < SERVICES_DEFAULT_DEPTH => qos.depth.max(1),
-        _ => SERVICE_DEPTH,
+    match kept(qos.history, qos.depth) {
+        depth @ ..SERVICES_DEFAULT_DEPTH => depth.max(1),
+        depth => depth.clamp(SERVICE_DEPTH, KEEP_ALL_DEPTH),
     }
 }
 

@@ -8,11 +8,15 @@ from support.case import Trial, case
 from .races import source_file
 from .runs import passes, sim
 
-#: Runs its last argument as Python code. Like `ros2 launch`, it ends with status 0 whatever happens to that process.
+#: Runs its last argument as Python code. Like `ros2 launch`, it logs the start of that process, and ends with status 0
+#: whatever happens to it. Before that it asks a command, as a launch file may, and the answer is no.
 LAUNCHER = """#!/usr/bin/env python3
 import signal, subprocess, sys
 signal.signal(signal.SIGINT, lambda *_: None)
-subprocess.run([sys.executable, "-c", sys.argv[-1]])
+subprocess.run(["false"])
+node = subprocess.Popen([sys.executable, "-c", sys.argv[-1]])
+print(f"[INFO] [node-1]: process started with pid [{node.pid}]", flush=True)
+node.wait()
 """
 NODE = "import os, time, rclpy; rclpy.init(); node = rclpy.create_node('planner'); "
 SEGFAULT = "python3 -S -c 'import ctypes; ctypes.string_at(1)'"

@@ -2,6 +2,7 @@
 
 use clap::Command;
 use clap::error::{ContextKind, ErrorKind};
+use shoal_client::command_line;
 
 /// Commands of `ros2`, and what does the same here.
 const EQUIVALENTS: [(&str, &str); 22] = [
@@ -77,7 +78,7 @@ fn other_command(cli: &Command, words: &[String]) -> Option<String> {
             "`shoal top` shows the rate, bandwidth and latency of all topics, and `shoal why /topic` of one".into(),
         );
     }
-    let line = |command: &str, rest: &[String]| [&[command.to_owned()], rest].concat().join(" ");
+    let line = |command: &str, rest: &[String]| command_line([&[command.to_owned()], rest].concat());
     for (of_ros2, command) in EQUIVALENTS {
         let length = of_ros2.split(' ').count();
         if words.get(..length).is_some_and(|start| start.join(" ") == of_ros2) {
@@ -88,7 +89,7 @@ fn other_command(cli: &Command, words: &[String]) -> Option<String> {
         }
     }
     if ROS2_COMMANDS.contains(&first) {
-        return Some(format!("`ros2` works unchanged on rmw_shoal: ros2 {}", words.join(" ")));
+        return Some(format!("`ros2` works unchanged on rmw_shoal: ros2 {}", command_line(words)));
     }
     let commands = cli.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
     let distances = commands.map(|name| (strsim::osa_distance(&first.to_lowercase(), name), name));

@@ -10,6 +10,7 @@
 //! | claim work items for a consumer on another computer | [`RelayedQueue`] |
 //! | find the installed files and the hash of a type | [`installed`] |
 //! | parse durations and sizes as users write them | [`parse_seconds`], [`parse_size`] |
+//! | suggest a shell command | [`quoted`], [`command_line`] |
 //! | exit on the usual signals, but survive under `nohup` | [`ending_signals`] |
 #![forbid(unsafe_code)]
 
@@ -20,6 +21,7 @@ pub mod installed;
 mod lock_step;
 pub mod peek;
 mod relayed_queue;
+mod shell;
 mod signals;
 mod tap;
 mod units;
@@ -29,6 +31,7 @@ pub use first_messages::{FirstMessages, FoundPublisher};
 pub use lock_step::driver::{EndedNode, LockStep, StepOptions};
 pub use lock_step::error::StepError;
 pub use relayed_queue::RelayedQueue;
+pub use shell::{command_line, quoted};
 pub use signals::ending_signals;
 pub use tap::{Tap, TapOptions};
 pub use units::{parse_seconds, parse_size};

@@ -153,7 +153,7 @@ impl Options {
         }
         words.push("--".into());
         words.extend(self.command.iter().map(|word| word.to_string_lossy().into_owned()));
-        format!("shoal sim {}", words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "))
+        format!("shoal sim {}", shoal_client::command_line(words))
     }
 
     /// Parses a [`command_line`](Self::command_line) as a shell and `shoal` would.
@@ -171,13 +171,6 @@ impl std::fmt::Display for Delay {
             Hold::Stall(length) => write!(f, "--delay={}={}", self.pattern, format_exact(length)),
         }
     }
-}
-
-fn quoted(word: &str) -> String {
-    if word.starts_with("--") && word.chars().all(|c| c.is_ascii_alphanumeric() || "-=./@_:".contains(c)) {
-        return word.into();
-    }
-    shlex::try_quote(word).unwrap_or_default().into_owned()
 }
 
 fn cost(text: &str) -> Result<Target, String> {

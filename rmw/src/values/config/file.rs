@@ -26,7 +26,7 @@ use shoal_shm::sync::Mutex;
 use toml::Spanned;
 
 use super::qos::QosOverride;
-use super::text::{NAME_RULE, is_name_of_topic, line_at, toml_error, toml_text, word};
+use super::text::{NAME_RULE, is_name_of_topic, line_at, read_text, toml_error, word};
 use crate::values::error::{Error, Result};
 use crate::values::options::{JournalOptions, LagBounds, WhenBehind};
 
@@ -111,8 +111,8 @@ impl Config {
             let path = path.display();
             Error::InvalidArgument(format!("SHOAL_CONFIG={path}: {problem}; correct the file, or unset SHOAL_CONFIG"))
         };
-        let bytes = std::fs::read(path).map_err(|error| wrong(&error))?;
-        toml_text(&bytes).and_then(Self::parse).map_err(|error| wrong(&error))
+        let text = read_text(path).map_err(|error| wrong(&error))?;
+        Self::parse(&text).map_err(|error| wrong(&error))
     }
 
     fn parse(text: &str) -> std::result::Result<Config, String> {

@@ -1,19 +1,30 @@
 //! Helpers for hand-written TOML files: tolerant parsing of names and keywords, and helpful errors for wrong encodings.
 
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-/// Checks that a TOML file is UTF-8, and returns it as text. Some editors save UTF-16 or a legacy code page.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// Reads a hand-written file, which has to be UTF-8. Some editors save UTF-16 or a legacy code page.
 ///
 /// # Errors
-/// The bytes are not UTF-8. The message gives the line, and says what to do.
-pub fn toml_text(bytes: &[u8]) -> Result<&str, String> {
-    if bytes.contains(&0) {
-        return Err("line 1: this is not UTF-8, but looks like UTF-16; save it as UTF-8".to_owned());
+/// The file cannot be read. If it is too large or not UTF-8, the kind is `InvalidData`, and the message says what to do.
+pub fn read_text(path: &Path) -> io::Result<String> {
+    let invalid = |message: String| io::Error::new(io::ErrorKind::InvalidData, message);
+    let mut bytes = Vec::new();
+    if File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
+        return Err(invalid(format!("it has more than {MAX_FILE_BYTES} bytes; name another file")));
     }
-    std::str::from_utf8(bytes).map_err(|error| {
-        let at = error.valid_up_to();
-        format!("line {}: the byte {:#04x} is not UTF-8; save it as UTF-8", line_at(bytes, at), bytes[at])
+    if bytes.contains(&0) {
+        return Err(invalid("line 1: this is not UTF-8, but looks like UTF-16; save it as UTF-8".to_owned()));
+    }
+    String::from_utf8(bytes).map_err(|error| {
+        let (bytes, at) = (error.as_bytes(), error.utf8_error().valid_up_to());
+        invalid(format!("line {}: the byte {:#04x} is not UTF-8; save it as UTF-8", line_at(bytes, at), bytes[at]))
     })
 }
 

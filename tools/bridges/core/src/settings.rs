@@ -9,9 +9,9 @@ use crate::rule::Rule;
 use crate::rules::Rules;
 use crate::view::View;
 use serde::de::{Deserialize, Deserializer, Error as _};
-use shoal_rmw::tools::{toml_error, toml_text};
+use shoal_rmw::tools::{self, toml_error};
 use std::collections::BTreeSet;
-use std::io::Read;
+use std::io::ErrorKind;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,9 +23,6 @@ const LINK_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duratio
 
 /// DDS derives its UDP ports from the domain ID. From this ID on, they do not fit into 16 bits.
 const FIRST_INVALID_DDS_DOMAIN: usize = 233;
-
-/// The size limit for configuration files and certificates, in bytes.
-const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The environment variable in which the supervisor passes on the text of a file that can be read only once.
 const KEPT_TEXT: &str = "SHOAL_BRIDGE_KEPT_CONFIG";
@@ -149,13 +146,10 @@ pub enum SettingsError {
 }
 
 fn read_text(path: &Path) -> Result<String, SettingsError> {
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes));
-    let text = match read.map_err(|reason| SettingsError::Read { path: path.to_owned(), reason })? as u64 {
-        0..=MAX_FILE_BYTES => toml_text(&bytes).map(str::to_owned),
-        _ => Err(format!("it has more than {MAX_FILE_BYTES} bytes; name another file")),
-    };
-    text.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason })
+    tools::read_text(path).map_err(|reason| match reason.kind() {
+        ErrorKind::InvalidData => SettingsError::Content { path: path.to_owned(), reason: reason.to_string() },
+        _ => SettingsError::Read { path: path.to_owned(), reason },
+    })
 }
 
 /// Returns an error for the first TLS file that is missing or is not in PEM format.

@@ -15,8 +15,8 @@ use shoal_client::{FirstMessages, FoundPublisher, Tap, TapOptions, ending_signal
 use shoal_rmw::action_names::{self, FEEDBACK};
 use shoal_rmw::tools::{Start, kept};
 use shoal_rmw::{
-    Context, ContextOptions, Durability, EventKind, GuardCondition, Kind, Node, Reliability, Subscription, TypeHash,
-    TypeInfo, Waitable, graph, wait,
+    Context, ContextOptions, Durability, EventKind, GuardCondition, Kind, Node, Reliability, Subscription,
+    TOPIC_NAME_MAX, TypeHash, TypeInfo, Waitable, graph, wait,
 };
 use signal_hook::iterator::Signals;
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,6 +81,12 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let is_word = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     if !topic.split('/').skip(1).all(is_word) {
         return Err(Problem::Usage(format!("'{topic}' is not a topic name; `shoal ls` lists the topics")));
+    }
+    if topic.len() > TOPIC_NAME_MAX {
+        return Err(Problem::Usage(format!(
+            "a topic name has at most {TOPIC_NAME_MAX} characters, not {}",
+            topic.len()
+        )));
     }
     let context = Context::new(ContextOptions::of_tool(place.joinable()?)?)?;
     let name = format!("_shoal_echo_{}", std::process::id());

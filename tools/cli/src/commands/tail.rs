@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::json;
 use shoal_bags::{Decoders, Feed, Message, Next, full_topic};
+use shoal_client::command_line;
 use shoal_rmw::Outcome;
 use std::collections::HashMap;
 use std::fs::File;
@@ -97,7 +98,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
         if options.json {
             writeln!(out, "{}", json!({ "outcome": name(outcome) }))?;
         }
-        let file = options.file.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(" ");
+        let file = command_line(options.file.iter().map(|file| file.display()));
         print_gaps(&reader, options);
         for topic in &unseen_topics {
             eprintln!("{}", plain(&format!("{file} has no message of {topic}; `shoal info {file}` lists its topics")));

@@ -3,6 +3,7 @@
 use crate::diagnosis::finding::{Cause, Finding, note, ok, wrong};
 use crate::diagnosis::observe::{Domain, Host, full_name};
 use crate::format::{bytes, distinct, list};
+use shoal_client::quoted;
 use std::path::Path;
 
 /// With less free space than this, a few camera images fill the file system.
@@ -57,7 +58,7 @@ pub fn room(root: &Path, space: Space) -> Option<Finding> {
 }
 
 fn advice_to_enlarge(root: &Path) -> String {
-    let root = root.display();
+    let root = quoted(root.display());
     format!("make it larger: mount -o remount,size=50% {root} (docker run --shm-size=1g); or delete what is not needed")
 }
 

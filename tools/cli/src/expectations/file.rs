@@ -17,7 +17,7 @@ use crate::seconds::seconds;
 use serde::de::Error as _;
 use serde::de::value::StrDeserializer;
 use serde::{Deserialize, Deserializer};
-use shoal_rmw::tools::{toml_error, toml_name, toml_text};
+use shoal_rmw::tools::{read_text, toml_error, toml_name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
@@ -58,8 +58,8 @@ struct Name(#[serde(deserialize_with = "toml_name")] String);
 
 impl Expectations {
     pub fn read(path: &Path) -> Result<Expectations, Problem> {
-        let bytes = std::fs::read(path).map_err(|source| Problem::Read { path: path.to_owned(), source })?;
-        toml_text(&bytes).and_then(Self::parse).map_err(|error| Problem::Usage(format!("{}: {error}", path.display())))
+        let text = read_text(path).map_err(|source| Problem::Read { path: path.to_owned(), source })?;
+        Self::parse(&text).map_err(|error| Problem::Usage(format!("{}: {error}", path.display())))
     }
 
     pub fn parse(text: &str) -> Result<Expectations, String> {
@@ -125,8 +125,9 @@ pub fn transform_name(parent: &str, child: &str) -> String {
 
 /// The name of a transform, however it is typed: `map -> odom`. tf2 ignores a slash before a frame.
 pub fn parse_transform_name(text: &str) -> Result<String, String> {
-    let arrows = text.replace('→', ARROW);
-    let frames = arrows.split(ARROW).map(str::trim).map(|frame| frame.strip_prefix('/').unwrap_or(frame));
+    // An arrow between spaces takes precedence, because the name of a frame may contain an arrow too.
+    let arrow = [" -> ", " → ", ARROW].into_iter().find(|arrow| text.contains(arrow)).unwrap_or("→");
+    let frames = text.split(arrow).map(str::trim).map(|frame| frame.strip_prefix('/').unwrap_or(frame));
     match Vec::from_iter(frames)[..] {
         [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(transform_name(parent, child)),
         _ => Err(format!("{text:?} is not the name of a transform; give its parent and its child: \"map -> odom\"")),
@@ -147,6 +148,12 @@ mod tests {
             let other = format!("[topics.tf]\ntransforms = {{ '{key}' = '500ms' }}");
             assert!(plain.is_ok() && Expectations::parse(&other) == plain, "{key}: {plain:?}");
         }
+    }
+
+    #[test]
+    fn the_name_of_a_frame_may_contain_an_arrow() {
+        let name = transform_name("base->arm", "tool→tip");
+        assert_eq!(parse_transform_name(&name), Ok(name));
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod record;
 mod released;
 mod slow;
 mod terminal;
+mod typed;
 mod verdicts;
 mod why;
 

@@ -146,9 +146,10 @@ pub fn serve_exit(world: &mut World, id: ThreadId, ends_process: bool) -> Served
         world.scheduler.make_ready(id, world.now() + EXIT_PAUSE, Wake::Turn);
         return Ok(Step::NoAnswer);
     }
-    if ends_process && pid != world.command && world.members.is_node(pid) {
+    let is_node = world.members.is_node(pid);
+    if ends_process && pid != world.command && (is_node || world.members.is_child_of_ros2(pid)) {
         let status = world.members.thread(id).notification.call.arguments[0] as u8;
-        world.crashes.add_exit(pid, world.members.name_of(pid), status);
+        world.crashes.add_exit(pid, is_node, world.members.name_of(pid), status);
     }
     signals::prepare_for_handlers(world);
     world.answer(id, Answer::Proceed);

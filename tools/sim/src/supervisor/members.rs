@@ -186,10 +186,14 @@ impl Members {
         process.info.nodes.first().unwrap_or(&process.program)
     }
 
-    /// Whether a process has created a node, or was started by `ros2 launch` or `ros2 run`.
+    /// Whether a process has created a node.
     pub fn is_node(&self, pid: Pid) -> bool {
+        !self.processes[&pid].info.nodes.is_empty()
+    }
+
+    pub fn is_child_of_ros2(&self, pid: Pid) -> bool {
         let parent = self.parents.get(&pid).and_then(|parent| self.processes.get(parent));
-        !self.processes[&pid].info.nodes.is_empty() || parent.is_some_and(|parent| parent.program == "ros2")
+        parent.is_some_and(|parent| parent.program == "ros2")
     }
 
     pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = ThreadId> + '_ {

@@ -145,7 +145,7 @@ pub fn supervise(config: RunConfig) -> Result<Outcome, Error> {
     // Wait for the threads that copy the command's output, unless this supervisor's parent has died.
     if !interrupts::is_orphan() {
         for copier in copiers {
-            let _ = copier.join();
+            main_loop.world.crashes.actions.extend(copier.join().unwrap_or_default());
         }
         terminal::erase_progress();
     }

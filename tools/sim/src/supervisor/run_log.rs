@@ -168,7 +168,15 @@ pub struct Crashes {
     /// The processes that have received SIGINT or SIGTERM. Many correct nodes then exit with an error.
     pub stopping: HashSet<Pid>,
     faults: Vec<String>,
-    errors: Vec<String>,
+    /// The processes that `ros2 launch` has started as actions.
+    pub actions: HashSet<Pid>,
+    errors: Vec<ErrorExit>,
+}
+
+struct ErrorExit {
+    pid: Pid,
+    is_node: bool,
+    report: String,
 }
 
 impl Crashes {
@@ -181,17 +189,22 @@ impl Crashes {
         }
     }
 
-    /// Records the exit of a node. An uncaught exception of Python ends in this way.
-    pub fn add_exit(&mut self, pid: Pid, name: &str, status: u8) {
+    /// Records the exit of a node or of a child of `ros2`. An uncaught exception of Python ends in this way.
+    pub fn add_exit(&mut self, pid: Pid, is_node: bool, name: &str, status: u8) {
         if status != 0 && !self.stopping.contains(&pid) {
-            self.errors.push(format!("crash: {name} has exited with status {status}"));
+            self.errors.push(ErrorExit {
+                pid,
+                is_node,
+                report: format!("crash: {name} has exited with status {status}"),
+            });
         }
     }
 
     /// A line for each distinct crash. Error exits are omitted if the command has failed: they may be its failed tests.
     pub fn reports(mut self, has_command_failed: bool) -> Vec<String> {
         if !has_command_failed {
-            self.faults.append(&mut self.errors);
+            let errors = self.errors.into_iter().filter(|exit| exit.is_node || self.actions.contains(&exit.pid));
+            self.faults.extend(errors.map(|exit| exit.report));
         }
         let mut known = HashSet::new();
         self.faults.retain(|report| known.insert(report.clone()));

@@ -7,6 +7,9 @@ use crate::protocol::Page;
 use crate::terminal;
 use nix::fcntl::OFlag;
 use nix::sys::stat::{major, minor};
+use nix::unistd::Pid;
+use regex::bytes::Regex;
+use std::collections::HashSet;
 use std::fs::{File, Metadata};
 use std::io::{self, IsTerminal, Read, Write};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -62,24 +65,74 @@ fn list_inherited_files(page: &Page) -> io::Result<()> {
 
 impl Stream {
     /// Copies the stream in a new thread, until all processes have closed the pipe. If the screen's reader goes away,
-    /// the pipe is closed, so the command sees the same as without the supervisor.
-    pub fn forward(mut self) -> JoinHandle<()> {
-        std::thread::spawn(move || drop(self.copy()))
+    /// the pipe is closed, so the command sees the same as without the supervisor. The thread returns the processes
+    /// whose start `ros2 launch` has logged.
+    pub fn forward(mut self) -> JoinHandle<HashSet<Pid>> {
+        std::thread::spawn(move || {
+            let mut actions = Actions::new();
+            drop(self.copy(&mut actions));
+            actions.pids
+        })
     }
 
-    fn copy(&mut self) -> io::Result<()> {
+    fn copy(&mut self, actions: &mut Actions) -> io::Result<()> {
         let mut buffer = vec![0; 1 << 16];
         loop {
             let count = self.pipe.read(&mut buffer)?;
             if count == 0 {
                 return Ok(());
             }
+            actions.search(&buffer[..count]);
             if let Some(screen) = &mut self.screen {
                 terminal::print_output(screen, &buffer[..count])?;
             }
             if let Some(log) = &mut self.log {
                 log.write_all(&buffer[..count])?;
             }
+        }
+    }
+}
+
+/// Finds the processes that `ros2 launch` starts as actions. Only its log tells them from the commands that a launch
+/// file runs itself.
+struct Actions {
+    line: Regex,
+    /// The end of the output so far, which may be the beginning of such a line.
+    rest: Vec<u8>,
+    pids: HashSet<Pid>,
+}
+
+impl Actions {
+    /// More than the length of a match.
+    const REST_BYTES: usize = 64;
+
+    fn new() -> Actions {
+        let line = Regex::new(r"process started with pid \[([0-9]{1,9})\]").expect("a valid expression");
+        Actions { line, rest: Vec::new(), pids: HashSet::new() }
+    }
+
+    fn search(&mut self, output: &[u8]) {
+        self.rest.extend_from_slice(output);
+        let numbers =
+            self.line.captures_iter(&self.rest).filter_map(|found| str::from_utf8(&found[1]).ok()?.parse().ok());
+        self.pids.extend(numbers.map(Pid::from_raw));
+        self.rest.drain(..self.rest.len().saturating_sub(Self::REST_BYTES));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_is_found_wherever_a_read_ends() {
+        let output = b"[INFO] [talker-1]: process started with pid [1234]\n[talker-1] hello\n";
+        for length in 1..output.len() {
+            let mut actions = Actions::new();
+            for part in output.chunks(length) {
+                actions.search(part);
+            }
+            assert_eq!(actions.pids, HashSet::from([Pid::from_raw(1234)]));
         }
     }
 }

@@ -5,6 +5,7 @@ use crate::diagnosis::space::{Space, room};
 use crate::format::bytes;
 use crate::machine::{self, logind, memory};
 use nix::unistd::AccessFlags;
+use shoal_client::quoted;
 use std::path::Path;
 
 pub fn examine(root: &Path) -> Vec<Finding> {
@@ -57,7 +58,7 @@ fn logind(root: &Path) -> Option<Finding> {
     Some(if logind::removes_files_of(&machine::root(), user.uid.as_raw(), &user.name)? {
         note(
             "logind removes this user's files from /dev/shm at the last logout (RemoveIPC): nodes that are still running then lose contact with new ones",
-            format!("if nodes have to outlast your logout: loginctl enable-linger {}; or RemoveIPC=no in /etc/systemd/logind.conf; or run the nodes as a system user", user.name),
+            format!("if nodes have to outlast your logout: loginctl enable-linger {}; or RemoveIPC=no in /etc/systemd/logind.conf; or run the nodes as a system user", quoted(&user.name)),
         )
         .level(Level::Remark)
     } else {

@@ -4,6 +4,7 @@ use crate::format::{bytes, count};
 use crate::status_line::StatusLine;
 use serde_json::{Value, json};
 use shoal_bags::{End, Event, Progress, Report};
+use shoal_client::quoted;
 
 /// Prints the recorder's events. If the terminal is gone, recording continues.
 pub struct Reporter {
@@ -63,7 +64,7 @@ impl Reporter {
         for topic in &report.missing {
             self.print(&match topic.strip_suffix("/_service_event") {
                 Some(service) => format!("{topic} had no publisher; turn introspection on in the nodes of {service}"),
-                None => format!("{topic} had no publisher; `shoal why {topic}` says what is there"),
+                None => format!("{topic} had no publisher; `shoal why {}` says what is there", quoted(topic)),
             });
         }
         for (topic, dropped) in &report.losses.dropped {

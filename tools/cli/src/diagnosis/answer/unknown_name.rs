@@ -10,6 +10,7 @@ use crate::diagnosis::cause::version::unreadable;
 use crate::diagnosis::finding::{Cause, Finding, Verdict, wrong};
 use crate::diagnosis::observe::{Domain, Endpoint, full_name};
 use crate::format::owner_name;
+use shoal_client::quoted;
 use shoal_registry::{Detail, Kind};
 
 /// Returns the first explanation that applies. Facts are tried before guesses about what the user meant.
@@ -40,7 +41,7 @@ fn wrong_node(question: &Question<'_>) -> Option<Finding> {
             return Some(finding);
         }
         let advice = match similar_node(domain, node) {
-            Some(other) => format!("do you mean {other}? shoal why {name} {other}"),
+            Some(other) => format!("do you mean {other}? shoal why {} {}", quoted(name), quoted(&other)),
             None => "start it; `shoal ls` lists the nodes".to_owned(),
         };
         return Some(wrong(format!("there is no node {node} in domain {}", domain.name), advice).cause(Cause::NoNode));
@@ -48,7 +49,7 @@ fn wrong_node(question: &Question<'_>) -> Option<Finding> {
     let used_names = domain.snapshot.live.iter().filter(|d| topic.kind.kinds().contains(&d.kind));
     let used_names = used_names.filter(|d| Endpoint { domain, detail: d }.node() == *node).map(|d| d.name.as_str());
     let what = format!("{node} does not use {name}");
-    let advice = format!("see what it uses: shoal why {node}");
+    let advice = format!("see what it uses: shoal why {}", quoted(node));
     Some(match closest(name, used_names) {
         Some((other, _)) => wrong(format!("{what}, but {other}"), advice).cause(Cause::Name),
         None => wrong(what, advice).cause(Cause::NotUsed),
@@ -108,8 +109,9 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
     };
     let advice = if found_in.is_ours {
         format!(
-            "export ROS_DOMAIN_ID={other} for the nodes that you start, or ask there: shoal -d {} why {name}",
-            found_in.name
+            "export ROS_DOMAIN_ID={other} for the nodes that you start, or ask there: shoal -d {} why {}",
+            found_in.name,
+            quoted(name)
         )
     } else {
         HOW_TO_SHARE_DOMAIN.to_owned()

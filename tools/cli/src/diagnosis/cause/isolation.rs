@@ -8,6 +8,7 @@ use crate::diagnosis::finding::{Finding, note};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
+use shoal_client::quoted;
 use shoal_rmw::machine::SERVICES_ROOT;
 use shoal_rmw::tools::neighbours::{self, HOW_TO_JOIN_SERVICES, NodeOwner, neighbours, service_domains};
 use shoal_rmw::tools::{DomainLocation, DomainName};
@@ -91,7 +92,7 @@ pub fn other_directory(location: &DomainLocation, host: &Host, domain: &str) -> 
             location.root.display(),
             described(process)
         );
-        Some(note(what, format!("export SHOAL_DIR={root}")).cause(Cause::OtherShm))
+        Some(note(what, format!("export SHOAL_DIR={}", quoted(root))).cause(Cause::OtherShm))
     })
 }
 
