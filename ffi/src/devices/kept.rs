@@ -27,23 +27,22 @@ use std::sync::Arc;
 use shoal_rmw::{Audience, ForkSafe, Gid, Mutex, Publisher};
 
 use super::backend::Imported;
-
-/// Limits on the buffers that one publisher keeps. The byte limit assumes that its messages have equal sizes.
-const MAX_MESSAGES: u64 = 64;
-const MAX_BYTES: u64 = 512 << 20;
+use super::room;
 
 /// The stores of all publishers. A store outlives its publisher if samples are unread.
 static STORES: ForkSafe<Vec<Arc<Store>>> = ForkSafe::new(Vec::new());
 
-/// The number of newer samples after which the buffers (`bytes` in all) of a message are released. `depth` is the
-/// largest queue depth of the readers. One extra sample lets such a reader finish an import while the next one is sent.
-pub fn kept_for(depth: u32, bytes: usize) -> u64 {
-    (u64::from(depth) + 1).min((MAX_BYTES / bytes.max(1) as u64).clamp(2, MAX_MESSAGES))
+/// The number of newer samples after which the buffers of a message are released. `depth` is the largest queue depth of
+/// the readers. One extra sample lets such a reader finish an import while the next one is sent.
+pub fn kept_for(depth: u32) -> u64 {
+    u64::from(depth) + 1
 }
 
 /// The kept buffers of one sample.
 pub struct Kept {
     pub _buffers: Vec<Imported>,
+    /// The size of all buffers.
+    pub bytes: usize,
     /// The subscriptions that were sent descriptors.
     pub readers: Vec<Gid>,
     /// The sequence number at which the buffers are released. Subscriptions reject the descriptors from then on.
@@ -78,6 +77,13 @@ impl Store {
         self.samples.lock().push(kept);
     }
 
+    /// Whether the device has room to keep one more message, whose buffers have this size.
+    pub fn has_room(&self, bytes: usize) -> bool {
+        let samples = self.samples.lock();
+        let kept_bytes: usize = samples.iter().map(|kept| kept.bytes).sum();
+        room::has_room(samples.len(), kept_bytes + bytes, room::cuda_memory)
+    }
+
     /// Releases the buffers that no reader uses once sample `newest` is sent.
     pub fn release_expired(&self, newest: u64) {
         self.samples.lock().retain(|kept| kept.until > newest);
@@ -106,16 +112,5 @@ fn release_where(is_due: impl Fn(&Store) -> bool) {
     for store in stores.iter().filter(|store| store.pid == std::process::id() && is_due(store)) {
         store.samples.lock().clear();
         STORES.lock().retain(|known| !Arc::ptr_eq(known, store));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_depth_holds_up_to_a_number_of_messages_and_of_bytes() {
-        assert_eq!([10, 1000].map(|depth| kept_for(depth, 1 << 20)), [11, 64]);
-        assert_eq!([16 << 20, 1 << 30].map(|bytes| kept_for(1000, bytes)), [32, 2]);
     }
 }

@@ -15,6 +15,7 @@ mod backend;
 mod importer;
 mod kept;
 mod receiver;
+mod room;
 mod sender;
 
 pub use receiver::Receiver;

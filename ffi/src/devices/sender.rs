@@ -8,7 +8,8 @@
 //! A publish has these steps:
 //! 1. The publisher lists its readers. If the generation of the topic's readers has changed, it reads their notes. A
 //!    subscription changes that generation when it replaces its note. A reader without a note gets the copy.
-//! 2. It makes descriptors for each reader that can use them, and imports the buffers itself.
+//! 2. It makes descriptors for each reader that can use them, and imports the buffers itself. If the device has no room
+//!    to keep them, the readers that have unread samples get the copy.
 //! 3. It decides on the copy. A sample that is kept for a late joiner, a recorder or a bridge always has the copy. If
 //!    the copy is only a precaution for a reader's first import, and copying fails, the sample is sent without it.
 //! 4. Just before the commit it checks the generation again. After a change, it returns to step 1.
@@ -78,6 +79,8 @@ struct Prepared {
     manifest: Manifest,
     /// The publisher's own imports of the buffers.
     imports: Vec<Imported>,
+    /// The size of all buffers.
+    bytes: usize,
     /// The copy may be omitted as long as the audience has this generation. `None`: the copy is required.
     omit_copy_for: Option<u64>,
     /// A subscription has not imported a buffer yet, so the copy is included as a precaution.
@@ -144,8 +147,15 @@ impl State {
         let mut readers = Vec::new();
         let mut reasons = Vec::new();
         let mut depth = 0;
+        let bytes = buffers.iter().map(|buffer| buffer.size).sum();
+        let has_room = self.store.as_ref().is_none_or(|store| store.has_room(bytes));
         for member in &audience.members {
-            let result = self.descriptors(&audience, member, buffers).and_then(|descriptors| {
+            let descriptors = if has_room || !member.has_unread {
+                self.descriptors(&audience, member, buffers)
+            } else {
+                Err("it is further behind than the device has room for".into())
+            };
+            let result = descriptors.and_then(|descriptors| {
                 // The publisher imports the buffers once, when the first reader gets descriptors.
                 let imported = imports.get_or_insert_with(|| self.import_own(&audience, member, buffers));
                 imported.as_ref().map_err(|reason| format!("its publisher cannot keep the buffer: {reason}"))?;
@@ -164,11 +174,12 @@ impl State {
         if readers.is_empty() && must_copy.is_some() {
             return Ok(None);
         }
-        let kept_for = kept::kept_for(depth, buffers.iter().map(|buffer| buffer.size).sum());
+        let kept_for = kept::kept_for(depth);
         let backends = Backend::advertisement(&self.importer.backends);
         Ok(Some(Prepared {
             manifest: Manifest { process: self.process, backends, kept_for, readers },
             imports: imports.and_then(Result::ok).unwrap_or_default(),
+            bytes,
             omit_copy_for: must_copy.is_none().then_some(audience.generation),
             has_untested_reader,
         }))
@@ -265,9 +276,11 @@ impl State {
 
     /// Keeps the buffers of a sample that was just sent, and releases those of samples that are now too old.
     fn keep_buffers(&mut self, publisher: &Publisher, sequence: u64, prepared: Option<Prepared>) {
-        if let Some(Prepared { manifest, imports, .. }) = prepared.filter(|prepared| !prepared.imports.is_empty()) {
+        if let Some(Prepared { manifest, imports, bytes, .. }) =
+            prepared.filter(|prepared| !prepared.imports.is_empty())
+        {
             let readers = manifest.readers.iter().map(|(gid, _)| *gid).collect();
-            let kept = Kept { _buffers: imports, readers, until: sequence + manifest.kept_for };
+            let kept = Kept { _buffers: imports, bytes, readers, until: sequence + manifest.kept_for };
             self.store.get_or_insert_with(|| Store::new(publisher)).add(kept);
         }
         if let Some(store) = &self.store {

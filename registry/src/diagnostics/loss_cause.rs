@@ -32,11 +32,13 @@ pub enum LossCause {
     Depth = 12,
     /// A bridge was disconnected for a while, and messages might have been sent meanwhile.
     Interruption = 13,
+    /// Their buffers on a device could not be imported.
+    Device = 14,
 }
 
 impl LossCause {
     /// All causes, in the order of their values.
-    pub const ALL: [LossCause; 14] = [
+    pub const ALL: [LossCause; 15] = [
         LossCause::Overflow,
         LossCause::Bounds,
         LossCause::Shortage,
@@ -51,6 +53,7 @@ impl LossCause {
         LossCause::LeftOut,
         LossCause::Depth,
         LossCause::Interruption,
+        LossCause::Device,
     ];
 
     /// The cause as a word for scripts.
@@ -70,6 +73,7 @@ impl LossCause {
             LossCause::LeftOut => "left-out",
             LossCause::Depth => "depth",
             LossCause::Interruption => "interruption",
+            LossCause::Device => "device",
         }
     }
 

@@ -57,8 +57,9 @@ struct Tally {
     next_line_at: u64,
     /// The total of [`LossCause::Bounds`] may include messages that the endpoint would not have delivered.
     may_skip_unwanted: bool,
-    /// Why the first undecodable message was dropped, and what to do.
-    reason: String,
+    /// The first errors of [`LossCause::Undecodable`] and of [`LossCause::Device`].
+    decode_error: String,
+    device_error: String,
 }
 
 impl Losses {
@@ -92,18 +93,18 @@ impl Losses {
         self.update_total(&mut self.tally.lock(), cause, total);
     }
 
-    /// Keeps the reason for the line about a message that the caller counts as [`LossCause::Undecodable`].
+    /// The cause of losing a message with this error. Keeps the first error of each cause for its log line.
     #[cold]
-    pub(crate) fn set_decode_error(&self, reason: &DecodeError) {
-        let known = &mut self.tally.lock().reason;
-        if known.is_empty() {
-            *known = match reason {
-                DecodeError::Device(_) => reason.to_string(),
-                _ => format!(
-                    "it cannot be deserialized: {reason}. Build its sender with the same definition of the type"
-                ),
-            };
+    pub(crate) fn cause_of(&self, error: &DecodeError) -> LossCause {
+        let tally = &mut *self.tally.lock();
+        let (cause, first_error) = match error {
+            DecodeError::Device(_) => (LossCause::Device, &mut tally.device_error),
+            _ => (LossCause::Undecodable, &mut tally.decode_error),
+        };
+        if first_error.is_empty() {
+            *first_error = error.to_string();
         }
+        cause
     }
 
     /// Records that the endpoint discards some messages anyway: a filter rejects them, or a bridge has repeated them.
@@ -238,7 +239,12 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
             "{at_most}, because their publisher had no room for all its keys. Take them sooner, use fewer keys, or \
              {larger}"
         ),
-        LossCause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
+        LossCause::Undecodable => format!(
+            "a {what} on {name} is dropped ({total} so far), because it cannot be deserialized: {}. Build its sender \
+             with the same definition of the type",
+            tally.decode_error
+        ),
+        LossCause::Device => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.device_error),
         // The total is neither exact nor a bound: a bridge does not know which part of a lost history a late joiner
         // would have kept, and `rmw_zenoh_cpp` hides some losses.
         LossCause::OnTheWay | LossCause::Interruption => format!(

@@ -171,8 +171,7 @@ impl ResponseReader {
             let Some((index, sequence)) = unread else { break Ok(None) };
             match self.read(context, index, sequence?, sink)? {
                 Some(Err(Error::Decode(reason))) => {
-                    self.losses.set_decode_error(&reason);
-                    self.losses.add(context.registry(), 1, LossCause::Undecodable, LOGGED);
+                    self.losses.add(context.registry(), 1, self.losses.cause_of(&reason), LOGGED);
                 }
                 Some(taken) => break taken.map(|meta| Some(self.describe(context, &meta))),
                 None => {}

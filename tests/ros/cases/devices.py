@@ -30,6 +30,9 @@ def check_loss(t: Trial, count: int, reason: str) -> None:
     viewer = why()["viewer"]
     t.equal(viewer["lost"], count, "lost frames")
     t.check(reason in viewer["device_buffers"]["last_loss"], f"the reason is not '{reason}': {viewer}")
+    t.equal(viewer["lost_because"], ["device"], "the cause of the loss")
+    findings = json.loads(shoal.run("why", "--json", TOPIC))["findings"]
+    t.check(any(reason in finding["what"] for finding in findings), f"no finding has the reason: {findings}")
 
 
 @case()
@@ -45,18 +48,25 @@ def the_depth_holds_for_buffers_on_a_device_and_read_ones_are_released(t: Trial)
 @case()
 def a_slow_or_killed_subscriber_holds_a_bounded_number_of_buffers_on_a_device(t: Trial) -> None:
     camera, viewer = start(t, qos=100)
+    t.equal((camera("send", *range(2, 69)), camera("count", "blocks")), (3, 64), "copied and kept frames")
+    t.equal(viewer("take"), (list(range(2, 69)), 64), "a viewer that is further behind than the device has room for")
+    t.equal(camera("send", 69, 70), 0, "copied frames after the viewer has caught up")
+    viewer.process.kill()
+    t.check(camera("has_viewers", 0), "the killed viewer stays in the graph")
+    t.equal((camera("send", 71), camera("count", "blocks")), (0, 0), "copied and kept frames without a viewer")
+
+
+@case()
+def a_buffer_on_a_device_that_is_reused_during_its_import_is_not_delivered(t: Trial) -> None:
+    camera, viewer = start(t)
     camera("send", 2)
     viewer("set", "stops_in_open")
     viewer.process.tell(["take"])
     system.wait_for_state(viewer.process.pid, "T")
-    t.equal((camera("send", *range(3, 69)), camera("count", "blocks")), (0, 64), "copied and kept frames")
+    camera("send", *range(3, 14))
     viewer.process.resume()
-    t.equal(viewer.process.expect(), (list(range(5, 69)), 64), "a viewer whose frame was reused during its import")
-    check_loss(t, 3, "further behind")
-    camera("send", 69, 70)
-    viewer.process.kill()
-    t.check(camera("has_viewers", 0), "the killed viewer stays in the graph")
-    t.equal((camera("send", 71), camera("count", "blocks")), (0, 0), "copied and kept frames without a viewer")
+    t.equal(viewer.process.expect(), (list(range(4, 14)), 10), "the frames of the viewer")
+    t.equal(why()["viewer"]["lost"], 0, "lost frames, since the depth has replaced that frame")
 
 
 @case()

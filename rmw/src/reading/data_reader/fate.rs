@@ -34,8 +34,7 @@ impl Fate {
     #[cold]
     pub(super) fn of_refused(error: &Error, setup: &ReaderSetup) -> Fate {
         let Error::Decode(reason) = error else { return Fate::Delivered };
-        setup.losses.set_decode_error(reason);
-        Fate::Lost(LossCause::Undecodable)
+        Fate::Lost(setup.losses.cause_of(reason))
     }
 }
 

@@ -5,9 +5,8 @@ use crate::diagnosis::cause::topic::Topic;
 use crate::diagnosis::observe::Endpoint;
 use crate::format::plain;
 use serde_json::{Value, json};
-use shoal_message::devices::{PublisherNote, SubscriptionNote, decode};
+use shoal_message::devices::{PublisherNote, decode};
 use shoal_registry::Kind;
-use shoal_rmw::read_endpoint_note;
 
 /// What has happened to the last message with such buffers at one endpoint.
 pub struct DeviceBuffers {
@@ -26,8 +25,7 @@ impl DeviceBuffers {
                 Some(DeviceBuffers { is_publisher: true, copy: publisher_note(endpoint)?.copy, loss: None })
             }
             Kind::Subscription => {
-                let last_loss = note(endpoint).and_then(|note| decode::<SubscriptionNote>(&note)?.loss);
-                let loss = if last_loss.is_some() && endpoint.lost() > Some(0) { last_loss } else { None };
+                let loss = endpoint.device_loss();
                 let readers = topic.senders.iter().copied().filter_map(publisher_note).flat_map(|note| note.readers);
                 // `Some` sorts after `None`, so `max` prefers a publisher that sends copies.
                 let copy = readers.filter(|(reader, _)| *reader == endpoint.detail.gid).map(|(_, copy)| copy).max();
@@ -61,10 +59,6 @@ impl DeviceBuffers {
     }
 }
 
-fn note(endpoint: Endpoint<'_>) -> Option<Vec<u8>> {
-    read_endpoint_note(endpoint.domain.observer().dir(), endpoint.detail.gid)
-}
-
 fn publisher_note(publisher: Endpoint<'_>) -> Option<PublisherNote> {
-    decode(&note(publisher)?)
+    decode(&publisher.device_note()?)
 }

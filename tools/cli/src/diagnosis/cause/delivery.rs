@@ -214,6 +214,9 @@ fn location_and_remedy(cause: LossCause) -> (&'static str, &'static str) {
         LossCause::Journal => ("in their journal", "take them sooner, or raise the journal's size and age"),
         LossCause::Keys => ("at a publisher with too many keys", "use fewer keys"),
         LossCause::Undecodable => ("when it deserialized them", "build both sides with one definition of the type"),
+        LossCause::Device => {
+            ("when it imported their GPU buffers", "take them sooner, and check that their publisher runs")
+        }
         LossCause::OnTheWay | LossCause::Interruption => {
             ("on their way through a bridge", "see `shoal bridge --status`, also on the sender's computer")
         }
@@ -240,6 +243,9 @@ pub fn losses(end: Endpoint<'_>) -> Option<Finding> {
         remedies.push("the node's log has the cause");
     } else {
         what += &format!(", {}", places.join(" and "));
+    }
+    if let Some(reason) = end.device_loss() {
+        what += &format!(": {reason}");
     }
     remedies.dedup();
     Some(note(what, remedies.join("; ")).cause(Cause::Lost).topic(name).nodes([node]))

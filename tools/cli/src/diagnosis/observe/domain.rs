@@ -14,7 +14,8 @@ use crate::machine::process::Process;
 use shoal_bags::PlayerState;
 use shoal_bridge_core::status::Status;
 use shoal_client::peek::{Lag, Peek, Responses, SamplePreview};
-use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
+use shoal_message::devices::{self, SubscriptionNote};
+use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, LossCause, Observer, RunView, SlotId};
 use shoal_rmw::Deadline;
 use shoal_rmw::tools::neighbours::NodeOwner;
 use shoal_rmw::tools::{DomainName, read_note, remote_identity};
@@ -266,6 +267,17 @@ pub struct Endpoint<'a> {
 impl<'a> Endpoint<'a> {
     pub fn node(self) -> String {
         owner(&self.domain.node_names, self.detail)
+    }
+
+    /// The note in which the endpoint describes its buffers on devices.
+    pub fn device_note(self) -> Option<Vec<u8>> {
+        shoal_rmw::read_endpoint_note(self.domain.observer().dir(), self.detail.gid)
+    }
+
+    /// Why a subscription has last lost a message with buffers on a device.
+    pub fn device_loss(self) -> Option<String> {
+        let has_lost = self.received().stats.loss_causes.iter().any(|cause| cause == LossCause::Device);
+        has_lost.then(|| devices::decode::<SubscriptionNote>(&self.device_note()?)?.loss).flatten()
     }
 
     /// Whether the endpoint belongs to the node that a tf2 listener creates for itself.
