@@ -81,6 +81,12 @@ impl<'a> Graph<'a> {
         self.map.record(s.index)
     }
 
+    /// The last response that a reliable KEEP_ALL client has read, if that response came from `service`.
+    pub fn last_response(self, client: SlotId, service: SlotId) -> Option<crate::Position> {
+        let position = crate::Position(shoal_shm::credit::acked(self.map.last_response(client.index)?));
+        position.is_of(service).then_some(position)
+    }
+
     /// The directory word of a slot: its state, kind, incarnation and topic hash.
     #[inline]
     pub(crate) fn word(self, index: u32) -> Option<Word> {

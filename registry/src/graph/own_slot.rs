@@ -5,7 +5,7 @@
 //! topic.
 
 use crate::graph::entity::{Kind, SlotId};
-use crate::layout::{Dropped, HotCell, Notice, Word};
+use crate::layout::{Dropped, HotCell, Position, Word};
 use crate::matching::hot_qos::{
     ARRAYS, ASKS_PROGRESS, ArrayUse, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, Interest,
     JOURNALED, KEYED, LIMITED, WAITS,
@@ -13,8 +13,10 @@ use crate::matching::hot_qos::{
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
 use crate::wakeup::handshake::set_request;
+use shoal_shm::credit;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
+use shoal_shm::sync::AtomicU64;
 use shoal_shm::sync::Ordering;
 
 /// A node or endpoint of this context. Its methods change nothing for a slot of another context.
@@ -216,12 +218,21 @@ impl<'a> OwnSlot<'a> {
         self.registry.map.dropped(self.slot.index)
     }
 
+    /// Records that a client has read the responses of `service` up to `sequence`, so that their memory may be reused.
+    /// If the client dies before this store, the service waits for it until its slot is freed.
+    pub fn acknowledge_response(self, service: SlotId, sequence: u64) {
+        if let Some(word) = self.registry.graph().map.last_response(self.slot.index) {
+            // A service that waits for room polls, so it never asks for a wake-up.
+            let _ = credit::acknowledge(word, Position::new(service, sequence).0, &AtomicU64::new(0));
+        }
+    }
+
     /// How many samples a reader of this context has lost with dropped data writers since the last call. Each
-    /// [`Notice`] names a data writer that the reader may have partly read, and `unread` returns how many of its
+    /// [`Position`] names a data writer that the reader may have partly read, and `unread` returns how many of its
     /// samples are lost.
-    pub fn take_dropped(self, mut unread: impl FnMut(Notice) -> u64) -> u64 {
+    pub fn take_dropped(self, mut unread: impl FnMut(Position) -> u64) -> u64 {
         // ORDERING(registry.ended): the reader has loaded the state of the slot that is gone; pairs with `report`.
-        let is_gone = |notice: Notice| {
+        let is_gone = |notice: Position| {
             let (index, word) = (notice.index(), self.registry.graph().word(notice.index()));
             !word.is_some_and(|word| {
                 word.is_readable() && notice.is_of(SlotId { index, incarnation: word.incarnation() })

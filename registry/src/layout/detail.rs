@@ -14,6 +14,7 @@
 //!        80       of any other endpoint: the causes of its losses, one bit each
 //!        81..83   of a subscription: when it last skipped samples, and the longest time between two skips (`Skips`)
 //!        83       of a subscription: its request to read ahead (`wakeup::invitations`)
+//!        84       of a reliable KEEP_ALL client: the last response that it has read (`Position`)
 //!        88..96   the record (`layout::record`); not part of a copy, like all later words
 //!        96       of a publisher: the descriptor of its key table
 //!        97       of a data writer: when it sent its newest sample
@@ -39,6 +40,8 @@ pub(crate) const LOSS_CAUSES: usize = 80;
 pub(crate) const SKIPS: std::ops::Range<usize> = 81..83;
 /// A subscription's request to read ahead.
 pub(crate) const READ_AHEAD_REQUEST: usize = 83;
+/// The last response that a client has read.
+pub(crate) const LAST_RESPONSE: usize = 84;
 /// The descriptor of a publisher's key table, after the record.
 pub(crate) const KEY_TABLE: usize = 96;
 /// When a data writer sent its newest sample.

@@ -28,27 +28,33 @@ const FOUND_AT: usize = 1;
 const TOTAL: usize = 2;
 const NOTICES: usize = 3;
 
-/// A dropped data writer that the reader may have partly read, with its head.
+/// A data writer and one of its sequence numbers, in one word. A notice is the position of a dropped data writer's head.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Notice(u64);
+pub struct Position(pub(crate) u64);
 
-impl Notice {
-    fn new(writer: SlotId, head: u64) -> Self {
-        Self(u64::from(writer.index as u16) << 48 | u64::from(writer.incarnation as u16) << 32 | u64::from(head as u32))
+impl Position {
+    pub(crate) fn new(writer: SlotId, sequence: u64) -> Self {
+        let slot = u64::from(writer.index as u16) << 16 | u64::from(writer.incarnation as u16);
+        Self(slot << 32 | u64::from(sequence as u32))
     }
 
     pub(crate) fn index(self) -> u32 {
         (self.0 >> 48) as u32
     }
 
-    /// Whether the notice is about this data writer.
+    /// Whether this is a position of this data writer.
     pub fn is_of(self, writer: SlotId) -> bool {
         Self::new(writer, self.0) == self
     }
 
-    /// How many samples the data writer had sent after sample `read`.
+    /// How many samples the position is ahead of sample `read`.
     pub fn samples_after(self, read: u64) -> u64 {
         (self.0 as u32).wrapping_sub(read as u32).into()
+    }
+
+    /// How many samples the position is behind sample `head`.
+    pub fn samples_before(self, head: u64) -> u64 {
+        (head as u32).wrapping_sub(self.0 as u32).into()
     }
 }
 
@@ -84,7 +90,7 @@ impl Dropped<'_> {
     /// Reports a data writer that was created at this time, and has sent `head` samples.
     pub(crate) fn report(self, writer: SlotId, created_at: u64, head: u64) {
         // ORDERING(registry.ended): these stores come before the slot's next state, which the reader loads first.
-        let notice = Notice::new(writer, head).0;
+        let notice = Position::new(writer, head).0;
         let store = |word: &AtomicU64| word.compare_exchange(0, notice, Ordering::Relaxed, Ordering::Relaxed).is_ok();
         if !(self.may_have_found(created_at) && self.0[NOTICES..].iter().any(store)) {
             self.0[TOTAL].fetch_add(head, Ordering::Relaxed);
@@ -93,14 +99,14 @@ impl Dropped<'_> {
 
     /// Returns how many samples the reader has lost since the last call. `unread` returns that number for a notice, or
     /// `None` to leave the notice for a later call.
-    pub(crate) fn take(self, mut unread: impl FnMut(Notice) -> Option<u64>) -> u64 {
+    pub(crate) fn take(self, mut unread: impl FnMut(Position) -> Option<u64>) -> u64 {
         let mut lost = 0u64;
         for word in &self.0[NOTICES..] {
             let notice = word.load(Ordering::Relaxed);
             if notice == 0 {
                 continue;
             }
-            if let Some(count) = unread(Notice(notice)) {
+            if let Some(count) = unread(Position(notice)) {
                 word.store(0, Ordering::Relaxed);
                 lost += count;
             }

@@ -7,8 +7,8 @@
 //! | --- | --- | --- | --- | --- |
 //! | 0 | [`asserted`] | [`pending`] | [`pending`] | [`pending`] |
 //! | 1 | [`wake_at`] | [`draining`] | [`draining`] | [`draining`] |
-//! | 2 | [`head`] | [`take_counts`] | | [`head`] |
-//! | 3 | [`ring`] | [`ack_table`] | [`response_table`] | [`ring`] |
+//! | 2 | [`head`] | [`ack_table`] | [`ack_table`] | [`head`] |
+//! | 3 | [`ring`] | [`take_counts`] | [`response_table`] | [`ring`] |
 //! | 4 to 7 | match key, QoS and flags, owner and doorbells, context id | the same | the same | the same |
 //!
 //! [`asserted`]: HotCell::asserted
@@ -92,7 +92,7 @@ impl HotCell {
     /// For a subscription: how many samples it has taken and missed, as a packed [`TakeCounts`]. Only the
     /// subscription writes this word.
     pub fn take_counts(&self) -> &AtomicU64 {
-        &self.0[2]
+        &self.0[3]
     }
 
     /// Stores [`take_counts`](Self::take_counts). An unchanged value is not stored, so that an empty poll does not take
@@ -109,10 +109,10 @@ impl HotCell {
         &self.0[3]
     }
 
-    /// For a subscription: the descriptor of the table in which it records how far it has read each publisher, or 0.
-    /// Only the subscription writes this word.
+    /// For a subscription or service: the descriptor of the table in which it records how far it has read each data
+    /// writer, or 0. Only the owner writes this word.
     pub fn ack_table(&self) -> &AtomicU64 {
-        &self.0[3]
+        &self.0[2]
     }
 
     /// For a service: the descriptor of the table that has a ring of responses for each client, or 0. Only the service

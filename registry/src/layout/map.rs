@@ -2,7 +2,7 @@
 //! endpoint has a slot, which consists of a directory word, a hot cell and a detail slot.
 
 use super::context::ContextEntry;
-use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT, LOSS_CAUSES, SKIPS};
+use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_RESPONSE, LAST_SENT, LOSS_CAUSES, SKIPS};
 use super::dropped::{DROPPED, Dropped};
 use super::header::Header;
 use super::hot::HotCell;
@@ -288,6 +288,10 @@ impl Map {
 
     pub(crate) fn loss_causes(&self, index: u32) -> Option<&AtomicU64> {
         self.detail(index)?.get(LOSS_CAUSES)
+    }
+
+    pub(crate) fn last_response(&self, index: u32) -> Option<&AtomicU64> {
+        self.detail(index)?.get(LAST_RESPONSE)
     }
 
     pub(crate) fn key_table(&self, index: u32) -> Option<&AtomicU64> {

@@ -31,7 +31,7 @@ mod word;
 
 pub(crate) use context::{ContextEntry, ContextState};
 pub(crate) use detail::{DetailWords, MAX_NAME, READ_AHEAD_REQUEST, TRANSFERS, pack_detail};
-pub use dropped::{Dropped, Notice};
+pub use dropped::{Dropped, Position};
 pub(crate) use header::{Header, Identity};
 pub use hot::HotCell;
 pub use known::{KnownCell, KnownSlot, SlotWords};

@@ -154,6 +154,11 @@ impl HotQos {
         Scope::of_bits(self.0 >> SCOPE)
     }
 
+    /// Whether the endpoint is reliable and KEEP_ALL.
+    pub fn is_lossless(self) -> bool {
+        self.history() == History::KeepAll && self.reliability() == Reliability::Reliable
+    }
+
     /// Whether the endpoint is a proxy for an endpoint on another computer.
     pub fn is_remote(self) -> bool {
         self.0 & REMOTE != 0

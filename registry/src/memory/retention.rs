@@ -92,7 +92,7 @@ impl ReaderFacts {
             // A filter may reject all newer samples, so no depth applies to the samples that it has yet to see.
             depth: if keeps_all || requested.has_filter() { KEEP_ALL_DEPTH } else { requested.depth().max(1) },
             rank: if !keeps_all && requested.depth() >= KEEP_ALL_DEPTH { Rank::Expendable } else { Rank::Queued },
-            is_lossless: keeps_all && requested.reliability() == Reliability::Reliable,
+            is_lossless: requested.is_lossless(),
             is_best_effort: requested.reliability() != Reliability::Reliable,
             reads_streams: requested.interest().meets(Interest::ENDINGS),
         }
@@ -165,7 +165,9 @@ pub fn retention(writer: &WriterFacts, reader: &ReaderFacts) -> Retention {
         }
         SampleKind::Items(unacknowledged) => kept.with(Rank::Promised, unacknowledged),
         // A client waits for each response, so calls are kept beyond a small depth.
-        SampleKind::Calls => kept.with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into())),
+        SampleKind::Calls => kept
+            .with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into()))
+            .with(if writer.has_ended { Rank::Left } else { Rank::Promised }, lossless_unread),
         SampleKind::Journaled => kept,
     }
 }
@@ -220,6 +222,8 @@ mod tests {
             ("items wait for any consumer", with(SampleKind::Items(7), LOSSLESS), none, [7, 7, 7, 7, 7]),
             ("also after the end", ended(with(SampleKind::Items(7), LOSSLESS)), all(50), [50, 50, 50, 7, 7]),
             ("a burst of calls", with(SampleKind::Calls, PLAIN), last(10, SOME), [4_096, 4_096, 4_096, 0, 0]),
+            ("lossless calls", with(SampleKind::Calls, LOSSLESS), all(50), [50, 50, 50, 50, 50]),
+            ("of a client that has ended", ended(with(SampleKind::Calls, LOSSLESS)), all(50), [50, 50, 50, 50, 0]),
             ("calls that were read", with(SampleKind::Calls, LOSSLESS), all(0), [0, 0, 0, 0, 0]),
         ];
         for (case, writer, reader, counts) in table {

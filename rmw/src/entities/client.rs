@@ -66,7 +66,8 @@ impl Client {
     /// Sends a request to the services that match. Returns its number, from 1.
     ///
     /// # Errors
-    /// The request cannot be serialized, or there is no shared memory for it; nothing was sent then.
+    /// The request cannot be serialized, there is no shared memory for it, or a reliable KEEP_ALL service is still too
+    /// far behind after a wait. Nothing was sent then.
     pub fn send(&self, message: &dyn Outgoing) -> Result<i64> {
         let _calls = CallbackGuard(self.data_writer.context());
         self.context().on_request(self.slot());

@@ -11,7 +11,7 @@ use crate::domain::callbacks::handle::CallbackHandle;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::on_send::CallbackGuard;
 use crate::domain::context::Context;
-use crate::domain::matching::warn_of_mismatch;
+use crate::domain::matching::{is_lossless, warn_of_mismatch};
 use crate::entities::endpoint::{EndpointSpec, register, unread_per_peer};
 use crate::entities::node::Node;
 use crate::reading::data_reader::DataReader;
@@ -63,7 +63,7 @@ impl Service {
         let data_reader = DataReader::join(setup, None, None)?;
         context.registry().slots().publish(registered.slot);
         warn_of_mismatch(context.registry(), registered.slot, Kind::Client, registered.channel, &qos);
-        let responses = Mutex::new(Responses::new(context, registered.slot));
+        let responses = Mutex::new(Responses::new(context, registered.slot, is_lossless(&qos)));
         let on_new = CallbackHandle::new(context, registered.slot, CallbackKind::Messages);
         Ok(Arc::new(Self { on_new, data_reader, responses, _node: node.clone() }))
     }
@@ -103,7 +103,8 @@ impl Service {
     /// a shutdown, which the request itself may have asked for.
     ///
     /// # Errors
-    /// The response cannot be serialized, or there is no shared memory for it; nothing was sent then.
+    /// The response cannot be serialized, there is no shared memory for it, or a reliable KEEP_ALL client is still too
+    /// far behind after a wait. Nothing was sent then.
     pub fn respond(&self, client: Gid, sequence: i64, message: &dyn Outgoing) -> Result<()> {
         let context = self.data_reader.context();
         let _calls = CallbackGuard(context);

@@ -83,7 +83,7 @@ impl DataReader {
         let setup = Arc::new(setup);
         setup.context.check()?;
         let is_subscription = setup.is_subscription();
-        let needs_acks = is_subscription && (is_lossless(&setup.qos) || limits.is_some_and(|limits| limits.waits));
+        let needs_acks = is_lossless(&setup.qos) || limits.is_some_and(|limits| limits.waits);
         let mut queue = SampleQueue::new(Sources::new(setup.clone(), needs_acks));
         if let Some(limits) = limits {
             queue.bounds.set(&mut queue.sources, limits, Overflow::Lose);

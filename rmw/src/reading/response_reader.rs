@@ -90,6 +90,8 @@ impl Countable for Inbox {
 /// Reads the responses to one client.
 pub(crate) struct ResponseReader {
     depth: u64,
+    /// The client is reliable and KEEP_ALL, so it tells its services how far it has read.
+    is_lossless: bool,
     client: SlotId,
     own_slot: KnownSlot,
     channel: Channel,
@@ -128,6 +130,7 @@ impl ResponseReader {
     pub(crate) fn new(context: &Context, client: SlotId, channel: Channel, gid: Gid, depth: u32) -> Self {
         Self {
             depth: depth.into(),
+            is_lossless: context.registry().graph().hot(client.index).is_some_and(|cell| cell.qos().is_lossless()),
             client,
             own_slot: KnownSlot::new(client),
             channel,
@@ -360,6 +363,9 @@ impl ResponseReader {
             return Ok(None);
         }
         service.watermark = sequence;
+        if self.is_lossless {
+            context.registry().own(self.client).acknowledge_response(slot.id, sequence);
+        }
         if read.is_none() {
             let cause = if is_damaged { LossCause::Damaged } else { LossCause::Shortage };
             self.losses.add(context.registry(), 1, cause, LOGGED);

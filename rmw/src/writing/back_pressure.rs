@@ -2,10 +2,12 @@
 //!
 //! The data writer requests a wake-up from the readers, parks, and checks their acknowledgements. It also checks
 //! periodically for killed readers, which never acknowledge. A sample is *in flight* until it is acknowledged.
+//!
+//! Clients and services poll instead. They rarely have to wait, and their hot cells have no word for a request.
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::HotCell;
+use shoal_registry::{HotCell, Kind};
 use shoal_shm::credit;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::AtomicU64;
@@ -23,6 +25,9 @@ const BYTES_IN_FLIGHT: u64 = 256 << 20;
 
 /// How often a blocked data writer checks for readers that were killed.
 pub(crate) const BLOCKED_SWEEP_PERIOD: Duration = Duration::from_millis(20);
+
+/// How often a blocked client or service checks for room.
+const POLL_PERIOD: Duration = Duration::from_millis(1);
 
 /// What a publish needs to wait until one more sample may be in flight.
 pub(crate) struct BackPressure<'a> {
@@ -58,6 +63,24 @@ pub(crate) fn cancel_wake_up(wake_at: Option<u64>, request: &AtomicU64) {
     }
 }
 
+/// Polls until a reliable KEEP_ALL client or service `has_room` for one more request or response, and returns whether
+/// it has. A bridge's proxy does not wait, because its thread also serves other calls.
+pub(crate) fn poll_for_room(context: &Context, own: &HotCell, mut has_room: impl FnMut() -> bool) -> bool {
+    if has_room() {
+        return true;
+    }
+    let end = Instant::now() + MAX_BLOCKING;
+    while !own.qos().is_remote() && Instant::now() < end {
+        // The loop checks again, whatever has ended the sleep.
+        let _ = context.registry().park().sleep(Some(Deadline::after(POLL_PERIOD)));
+        context.registry().sweep();
+        if has_room() {
+            return true;
+        }
+    }
+    false
+}
+
 impl BackPressure<'_> {
     /// Waits until fewer than `window` samples are in flight. The table of a work `queue` says which of its items are
     /// acknowledged. For other samples, the tables of the reliable KEEP_ALL readers say that.
@@ -73,6 +96,18 @@ impl BackPressure<'_> {
         };
         if has_room(readers) {
             return Ok(());
+        }
+        if self.info.readers == Kind::Service {
+            let has_room = poll_for_room(self.context, self.hot, || {
+                readers.refresh_if_changed(self.context.registry(), self.info);
+                has_room(readers)
+            });
+            return has_room.ok_or_else(|| {
+                Error::Timeout(format!(
+                    "a reliable KEEP_ALL service has not taken the last {window} requests; wait for responses before \
+                     sending more"
+                ))
+            });
         }
         let end = Instant::now() + MAX_BLOCKING;
         // A wake-up for each sample would cost too much, so the publisher sleeps until half of the window is free. But

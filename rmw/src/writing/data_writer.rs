@@ -267,7 +267,7 @@ impl DataWriter {
         state.update_acknowledged();
         match waited {
             Err(Error::Timeout(why)) if affordable.is_some() => Err(Error::Timeout(format!(
-                "{why}. No more fit into the publisher's share of {} bytes in {}; make that file system larger \
+                "{why}. No more fit into the sender's share of {} bytes in {}; make that file system larger \
                  (docker run --shm-size)",
                 state.budget.in_flight(),
                 self.context.registry().dir().path().display()

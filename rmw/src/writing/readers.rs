@@ -226,8 +226,7 @@ impl Readers {
         let is_remote = reliable && requested.is_remote() && info.readers == Kind::Subscription;
         let facts = ReaderFacts::of(requested, KEEP_ALL_DEPTH.into());
         let own_qos = requested.has_filter().then(|| registry.graph().qos_of(found.slot)).flatten();
-        // A service acknowledges nothing, so a client cannot wait for it.
-        let lossless = info.is_lossless() && info.readers == Kind::Subscription && facts.is_lossless;
+        let lossless = info.is_lossless() && facts.is_lossless;
         // A reader with a filter claims the samples that it has not filtered, and a remote one those in transit.
         let unfiltered = own_qos.map(|qos| if lossless { KEEP_ALL_DEPTH } else { kept(qos.history, qos.depth) });
         let in_transit = is_remote.then(|| *self.in_transit.get_or_insert_with(|| Claim::in_transit(registry.dir())));

@@ -1,10 +1,13 @@
 //! Responses: the service has a table in its memory, with one small ring for each client. That way a response wakes
 //! only the client that called, and can overwrite only that client's earlier responses.
+//!
+//! If both ends are reliable and KEEP_ALL, no unread response is overwritten. The client stores the last response that
+//! it has read in the registry, and the service waits for room, or fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use shoal_registry::{Gid, Rank, Registry, SERVICE_DEPTH, SlotId};
+use shoal_registry::{Gid, HotCell, KEEP_ALL_DEPTH, Rank, Registry, SERVICE_DEPTH, SlotId};
 use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
 use shoal_shm::offer::{LARGE, Route};
 use shoal_shm::responses::ResponseTable;
@@ -15,6 +18,7 @@ use shoal_shm::unread;
 
 use crate::domain::callbacks::on_send::doorbells_to_ring;
 use crate::domain::context::Context;
+use crate::domain::matching::kept;
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::memory::shares::MIN_QUEUE_BYTES;
 use crate::domain::wakeup::adaptive_spin;
@@ -22,6 +26,7 @@ use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained, wants
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 use crate::values::messages::{Outgoing, Related};
+use crate::writing::back_pressure::{in_flight, poll_for_room};
 use crate::writing::budget::{ceiling, share_rule};
 use crate::writing::kept_samples::count_drop_of_oldest;
 use crate::writing::quota::{Growth, Quota};
@@ -30,6 +35,8 @@ use crate::writing::sample::{Sample, Scratch, no_memory, stride_for};
 /// The response rings of one service.
 pub(crate) struct Responses {
     service: SlotId,
+    /// The service is reliable and KEEP_ALL.
+    is_lossless: bool,
     clients: BTreeMap<ClientKey, ClientRing>,
     table: Option<ResponseTable>,
     /// The unused indices of `table`.
@@ -54,9 +61,10 @@ struct ClientRing {
 }
 
 impl Responses {
-    pub(crate) fn new(context: &Context, service: SlotId) -> Self {
+    pub(crate) fn new(context: &Context, service: SlotId, is_lossless: bool) -> Self {
         Self {
             service,
+            is_lossless,
             clients: BTreeMap::new(),
             table: None,
             free: Vec::new(),
@@ -117,6 +125,9 @@ impl Responses {
         if registry.graph().has_shut_down(cell) {
             return Ok(());
         }
+        if self.is_lossless && cell.qos().is_lossless() {
+            self.wait_for_room(context, client, size)?;
+        }
         let sample = Sample { message, size, related: Related::Request(sequence) };
         let mut written = self.write(context, client, slot, &sample);
         if is_full(&written) {
@@ -139,6 +150,39 @@ impl Responses {
             self.cache.tidy(mono_ns());
         }
         Ok(())
+    }
+
+    /// Waits until a lossless client has room for a response of `size` bytes, or has gone.
+    #[cold]
+    fn wait_for_room(&mut self, context: &Context, client: ClientKey, size: usize) -> Result<()> {
+        let own = hot_cell(context.registry(), self.service)?;
+        poll_for_room(context, own, || self.has_room(context, client, size)).ok_or_else(|| {
+            Error::Timeout(
+                "a reliable KEEP_ALL client has no room for this response, because it has not taken the earlier ones; \
+                 spin that client, and respond again"
+                    .into(),
+            )
+        })
+    }
+
+    /// Frees the responses that a lossless client has read. Returns whether the others leave room for one more.
+    fn has_room(&mut self, context: &Context, client: ClientKey, size: usize) -> bool {
+        let registry = context.registry();
+        let Some(ClientRing { client: slot, ring: Some((_, writer)), quota }) = self.clients.get_mut(&client) else {
+            return true;
+        };
+        let is_behind = |cell: &&HotCell| wants_unread(registry, cell, class_bit(self.service));
+        let cell = registry.graph().hot(slot.index).filter(is_behind);
+        let Some(cell) = cell.filter(|_| registry.graph().slot_state(*slot).is_some()) else { return true };
+        let read = registry.graph().last_response(*slot, self.service);
+        let unread = read.map_or(u64::MAX, |read| read.samples_before(writer.head()));
+        while writer.kept() as u64 > unread {
+            writer
+                .retire_oldest(&mut self.cache, &mut |chunk| registry.hazard_scan().hazard_held(cell.owner().0, chunk));
+        }
+        let needed = needed_for(writer, size);
+        writer.kept() < in_flight(KEEP_ALL_DEPTH, size) as usize
+            && (writer.kept() == 0 || needed <= MIN_QUEUE_BYTES || needed <= share_of(context, quota, writer, size))
     }
 
     /// Frees the large responses that their clients have read, and those of clients that have gone. The next response
@@ -168,10 +212,12 @@ impl Responses {
         // If the client has read everything, keep only the new response. Otherwise queue responses up to the depth, and
         // drop the oldest ones that exceed the client's share of memory.
         let has_read_all = is_drained(cell, class_bit(self.service));
-        writer.set_window(if has_read_all { 1 } else { SERVICE_DEPTH });
+        let depth = || kept(cell.qos().history(), cell.qos().depth()).clamp(SERVICE_DEPTH, KEEP_ALL_DEPTH);
+        writer.set_window(if has_read_all { 1 } else { depth() });
         let reader = cell.owner().0;
         let is_held = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);
-        if !has_read_all && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
+        let may_drop = !has_read_all && !(self.is_lossless && cell.qos().is_lossless());
+        if may_drop && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
             let share = share_of(context, &mut known.quota, writer, sample.size);
             while needed_for(writer, sample.size) > share && writer.kept() > 1 {
                 count_drop_of_oldest(registry, self.service, writer, &self.cache);

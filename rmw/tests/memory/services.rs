@@ -3,8 +3,10 @@
 use shoal_rmw::{Client, Service};
 
 use super::shortage::{IMAGE, SIZE, in_small_memory, process};
+use crate::common::queues::keep_all;
 use crate::common::services::{echo, request, response};
 use crate::common::*;
+use crate::services::keep_all::{pair, requests, responses, until_timeout};
 
 fn call(client: &Client, service: &Service, body: Vec<u8>) {
     client.send(&Bytes(vec![1])).expect("there is room");
@@ -46,5 +48,38 @@ fn requests_for_a_service_that_never_takes_leave_room_for_a_camera() {
         assert_eq!((said("a client of /detect drops"), said("the server of /detect has lost")), (1, 1));
         ask(1);
         assert_eq!(echo(&server), 1);
+    });
+}
+
+/// Publishes more images than the file system holds, to a subscription that takes none.
+fn fill_memory(domain: usize) {
+    let _stalled = subscription(&process(domain), "/image", depth(8));
+    let camera = publisher(&process(domain), "/image", depth(1));
+    for _ in 0..2 * SIZE / IMAGE {
+        send(&camera, vec![1; IMAGE]);
+    }
+}
+
+#[test]
+fn large_keep_all_requests_are_kept_or_refused() {
+    in_small_memory(|domain| {
+        let (server, caller) = pair(domain, keep_all());
+        let sent = until_timeout(|_| caller.send(&Bytes(vec![1; IMAGE / 4])));
+        fill_memory(domain);
+        assert!(sent > 4 && requests(&server).eq(1..=sent), "{sent}");
+    });
+}
+
+#[test]
+fn large_keep_all_responses_are_kept_or_refused() {
+    in_small_memory(|domain| {
+        let (server, caller) = pair(domain, keep_all());
+        caller.send(&Bytes(vec![1])).expect("there is room");
+        let gid = request(&server).expect("a request").1.client;
+        let sent = until_timeout(|number| server.respond(gid, number, &Bytes(vec![1; IMAGE / 4])));
+        fill_memory(domain);
+        assert!(sent > 4 && responses(&caller).take(2).eq(1..=2), "{sent}");
+        server.respond(gid, sent + 1, &Bytes(vec![1; IMAGE / 4])).expect("the client has made room");
+        assert!(responses(&caller).eq(3..=sent + 1));
     });
 }

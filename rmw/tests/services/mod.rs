@@ -2,3 +2,4 @@
 
 mod answers;
 mod availability;
+pub mod keep_all;

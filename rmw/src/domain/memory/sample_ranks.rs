@@ -124,7 +124,15 @@ impl<'a> SampleRanker<'a> {
         let is_behind =
             graph.hot(client.index).is_some_and(|cell| wants_unread(self.registry, cell, class_bit(service)));
         let is_unread = is_behind && graph.slot_state(client).is_some();
-        RouteNeeds::all(is_unread.then_some(Rank::Queued))
+        let is_lossless = |slot: SlotId| graph.hot(slot.index).is_some_and(|cell| cell.qos().is_lossless());
+        let rank = if !is_lossless(service) || !is_lossless(client) {
+            Rank::Queued
+        } else if graph.slot_state(service) == Some(SlotState::Closed) {
+            Rank::Left
+        } else {
+            Rank::Promised
+        };
+        RouteNeeds::all(is_unread.then_some(rank))
     }
 
     /// Combines the needs of the sender's history and of each matched reader. `None`: the sender cannot be read.
@@ -209,7 +217,7 @@ impl<'a> SampleRanker<'a> {
 
     /// The last sample that a reader no longer needs, if it reports that.
     fn last_released(&self, publisher: SlotId, reader: &Found<'_>) -> Option<u64> {
-        let table = (reader.kind == Kind::Subscription).then(|| reader.hot.ack_table())?;
+        let table = reader.hot.ack_table();
         self.peers.read(reader.hot.ctx_id(), |memory| read_by(memory, table, released_key(publisher, reader.hot)))
     }
 }

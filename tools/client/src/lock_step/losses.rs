@@ -59,9 +59,9 @@ impl Losses {
 /// `None`: the input is gone.
 fn counts(registry: &Registry, member: &Member, input: &Input) -> Option<Counts> {
     let hot = registry.graph().hot(input.slot.index)?;
-    // A client has no word for take counts.
-    let missed =
-        if input.kind == Kind::Client { 0 } else { TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)).missed };
+    // Only a subscription has a word for take counts.
+    let counts = (input.kind == Kind::Subscription).then(|| TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)));
+    let missed = counts.map_or(0, |counts| counts.missed);
     let is_counted = registry.graph().capabilities_of(member.index, member.id).has(Capability::Losses);
     let lost = registry.graph().record(input.slot).filter(|_| is_counted).map_or(0, |record| record.losses());
     registry.graph().slot_state(input.slot).map(|_| Counts { missed, lost, keeps_all: hot.doorbells() != 0 })

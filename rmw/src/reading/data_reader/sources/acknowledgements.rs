@@ -79,7 +79,8 @@ impl Acknowledgements {
         self.is_current = false;
     }
 
-    /// Writes a source's entries, and wakes the data writer if it waits for them.
+    /// Writes a source's entries, and wakes the data writer if it waits for them. A client's `wake_at` word has another
+    /// meaning, which can cause a needless wake-up.
     #[inline]
     pub(super) fn acknowledge(&self, registry: &Registry, sources: &[Source], index: usize) {
         let Some(table) = &self.table else { return };

@@ -4,7 +4,7 @@
 use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
 
-use shoal_registry::{Found, HotCell, Kind, Registry, SlotState};
+use shoal_registry::{Found, HotCell, Registry, SlotState};
 use shoal_shm::ring;
 use shoal_shm::sync::AtomicU64;
 
@@ -124,9 +124,7 @@ impl SourceList {
             if !registry.sees(&found) {
                 return;
             }
-            // Only a publisher may ask for acknowledgements. A service cannot have a table of acknowledgements: its
-            // registry cell stores the location of its responses in place of that table's location.
-            result.needs_acks |= setup.writer_kind == Kind::Publisher && found.hot.qos().asks_progress();
+            result.needs_acks |= found.hot.qos().asks_progress();
             result.has_journal |= found.hot.qos().is_journaled();
             if let Some(index) = self.find(SourceId::Writer(found.slot)) {
                 self.sorted[index].is_found = true;
