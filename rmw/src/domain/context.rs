@@ -88,7 +88,7 @@ pub struct Context {
     wait_cache_revision: Revision,
     next_endpoint: AtomicU32,
     /// Shows other users which domain this context is in, until the context leaves.
-    _advertisement: Option<Advertisement>,
+    _advertisement: Advertisement,
     /// The deadline that a shutdown has set for all waits, in ns of CLOCK_MONOTONIC. 0 before the shutdown.
     shutdown_deadline: AtomicU64,
     has_awaited_endpoints: AtomicBool,
@@ -154,7 +154,7 @@ impl Context {
                 registry.file_check().report_survivors();
             }
         }
-        let advertisement = (!is_private).then(|| Advertisement::new(&registry, &join, options.domain_id));
+        let advertisement = Advertisement::new(&registry, &join, name);
         let prefix = format!("{:016x}", registry.context_id());
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {
@@ -170,7 +170,7 @@ impl Context {
             callbacks,
             gate,
             next_endpoint: AtomicU32::new(1),
-            _advertisement: advertisement.flatten(),
+            _advertisement: advertisement,
             shutdown_deadline: AtomicU64::new(0),
             has_awaited_endpoints: AtomicBool::new(false),
             reclaim_state: ReclaimState::default(),

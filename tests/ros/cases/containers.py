@@ -268,6 +268,7 @@ def a_network_namespace_keeps_its_nodes_apart_unless_it_is_a_container_or_shoal_
         left = [name for name in os.listdir("/dev/shm/shoal-0") if ".net-" in name]
         t.equal(len(left), 1, f"the domains of network namespaces after the next start, {left}")
         shoal.check_opening(t, ["why", "/members"], ["another network namespace"])
+        t.check("removed" not in members(t, lambda: None)[0].errors(), "the first node outside warns of removed files")
     finally:
         os.environ["SHOAL_DIR"] = t.shm
 

@@ -136,7 +136,7 @@ def container(stage: Stage) -> None:
     default = {"SHOAL_DIR": ""}
     stage.bridges.append(stage.start(robot, "bridge", [stage.variables(robot)["SHOAL_PROGRAM"], "bridge", "--dds"],
                                      default))
-    stage.wait(lambda: not stage.status(robot) and "the bridge has no status")
+    stage.wait(lambda: "the DDS domain" not in stage.bridges[-1].errors() and "the bridge has not started")
     script = 'mount -t tmpfs tmpfs /dev/shm && exec "$0" "$@"'
     line = ["unshare", "--mount", "--ipc", "sh", "-c", script, stage.options.dds_bridge, "--status"]
     inside = stage.start(robot, "container", line, default)

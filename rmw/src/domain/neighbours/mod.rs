@@ -19,7 +19,7 @@ use shoal_registry::{JoinOptions, Registry};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DomainDir};
 
-use crate::domain::place::is_default_root;
+use crate::domain::place::{DomainName, is_default_root};
 use crate::values::machine::{self, SERVICES_ROOT};
 
 /// Advice for a user whose shell lacks the settings of the systemd units.
@@ -142,17 +142,27 @@ fn locked_byte(line: &str, file: &str) -> Option<u64> {
 /// While this value exists, other users and containers with another `/dev/shm` can see that a node is running in a
 /// domain.
 pub(crate) struct Advertisement {
-    _lock: LockFile,
+    _lock: Option<LockFile>,
     _socket: Option<UnixDatagram>,
 }
 
 impl Advertisement {
-    /// Advertises this process first, and then logs the users whose nodes in `domain` this process cannot reach.
-    /// Because of this order, at least one of two processes that start at the same time notices the other. `None` if
-    /// the lock cannot be taken, in which case other processes do not notice this one.
-    pub(crate) fn new(registry: &Registry, join_options: &JoinOptions, domain: usize) -> Option<Advertisement> {
+    /// Advertises this process first, and then logs the nodes with its domain ID that it cannot reach. Because of this
+    /// order, at least one of two processes that start at the same time notices the other.
+    pub(crate) fn new(registry: &Registry, join_options: &JoinOptions, name: DomainName) -> Advertisement {
+        let domain = name.id() as u64;
+        let lock = match name {
+            DomainName::Shared(_) => Self::among_users(registry, join_options, domain),
+            // Other network namespaces would see the lock too.
+            DomainName::OfNetwork { .. } => None,
+            DomainName::Private { .. } => return Advertisement { _lock: None, _socket: None },
+        };
+        Advertisement { _lock: lock, _socket: other_shm::advertise(&join_options.root, domain, registry.is_first()) }
+    }
+
+    /// `None` if the lock cannot be taken, in which case other users do not notice this process.
+    fn among_users(registry: &Registry, join_options: &JoinOptions, domain: u64) -> Option<LockFile> {
         let dir = registry.dir();
-        let domain = domain as u64;
         let lock = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
         let neighbours = neighbours_of(&join_options.root, dir.path().parent().unwrap_or(dir.path()));
         for Neighbour { owner, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
@@ -166,7 +176,6 @@ impl Advertisement {
                  {HOW_TO_JOIN_SERVICES}"
             );
         }
-        let socket = other_shm::advertise(&join_options.root, domain, registry.is_first());
-        Some(Advertisement { _socket: socket, _lock: lock.ok()? })
+        lock.ok()
     }
 }

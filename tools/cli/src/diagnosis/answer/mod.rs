@@ -200,7 +200,7 @@ impl Answer {
             }
             return self;
         };
-        let number = domain_id.parse().ok().filter(|number| host.other_shm.contains(number));
+        let number = isolation::domain_number(domain_id).filter(|number| host.other_shm.contains(number));
         let verdict = self.findings[absence].verdict;
         let elsewhere = number.map(other_shm).into_iter().chain(isolation::services(location));
         let reasons = bridges.chain(elsewhere.map(|reason| reason.topic(name)));

@@ -16,7 +16,7 @@ use std::path::Path;
 
 /// The nodes with this domain ID that belong to other users, to the systemd units, or to another `/dev/shm`.
 pub fn all(location: &DomainLocation, domain: &str) -> Vec<Finding> {
-    let Ok(number) = domain.parse::<u64>() else { return Vec::new() };
+    let Some(number) = domain_number(domain) else { return Vec::new() };
     let others =
         neighbours(&location.root, location.access).into_iter().filter(|other| other.domains.contains(&number));
     let mut findings: Vec<Finding> = others.map(|other| other_user(other.owner, number)).collect();
@@ -25,6 +25,11 @@ pub fn all(location: &DomainLocation, domain: &str) -> Vec<Finding> {
         findings.push(other_shm(number));
     }
     findings
+}
+
+/// The `ROS_DOMAIN_ID` of the domain with this name.
+pub fn domain_number(domain: &str) -> Option<u64> {
+    DomainName::parse(domain).map(|name| name.id() as u64)
 }
 
 /// Where the nodes are, if the domain has none: as [`all`], and also on another middleware, or in other domains or
