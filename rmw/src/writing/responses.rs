@@ -159,7 +159,7 @@ impl Responses {
         poll_for_room(context, own, || self.has_room(context, client, size)).ok_or_else(|| {
             Error::Timeout(
                 "a reliable KEEP_ALL client has no room for this response, because it has not taken the earlier ones; \
-                 spin that client, and respond again"
+                 spin that client"
                     .into(),
             )
         })

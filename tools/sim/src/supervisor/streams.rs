@@ -107,7 +107,9 @@ impl Actions {
     const REST_BYTES: usize = 64;
 
     fn new() -> Actions {
-        let line = Regex::new(r"process started with pid \[([0-9]{1,9})\]").expect("a valid expression");
+        // The second form is an error, and so appears at any log level.
+        let line = Regex::new(r"process (?:started with pid \[|has died \[pid )([0-9]{1,9})[\],]")
+            .expect("a valid expression");
         Actions { line, rest: Vec::new(), pids: HashSet::new() }
     }
 
