@@ -126,9 +126,11 @@ pub enum DomainName {
 
 impl DomainName {
     /// The domain in which this process finds the nodes with this ID. A user who sets `SHOAL_DIR` has chosen which
-    /// processes meet, whatever their network.
+    /// processes meet, whatever their network. But every shell of a robot has the directory of the systemd units, so
+    /// that one connects only the services.
     pub fn of_process(id: usize) -> DomainName {
-        match chosen_root().map_or_else(machine::separate_network, |_| None) {
+        let is_chosen = |root: PathBuf| root != Path::new(machine::SERVICES_ROOT) || machine::has_network_of_service();
+        match if chosen_root().is_some_and(is_chosen) { None } else { machine::separate_network() } {
             Some(namespace) => DomainName::OfNetwork { id, namespace },
             None => DomainName::Shared(id),
         }

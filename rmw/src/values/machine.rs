@@ -27,9 +27,7 @@ pub fn is_in_container() -> bool {
 /// The inode number of this thread's network namespace, if the thread has left the network of its computer or
 /// container, as under `unshare --net`. That network is the one of process 1. `None` also if `/proc` hides process 1.
 pub(crate) fn separate_network() -> Option<u64> {
-    let inode = |path| std::fs::metadata(path).ok().map(|found| found.ino());
-    // Only root may read `ns/net` of process 1. But each namespace also has its own files in `net`, for any user.
-    if inode("/proc/1/net/dev")? == inode("/proc/thread-self/net/dev")? {
+    if has_network_of("1")? {
         return None;
     }
     // A container that shares the PID namespace of its host or of another container sees their process 1.
@@ -37,6 +35,21 @@ pub(crate) fn separate_network() -> Option<u64> {
         return None;
     }
     inode("/proc/thread-self/ns/net")
+}
+
+/// Whether this thread is in the network namespace that systemd has given to its service.
+pub(crate) fn has_network_of_service() -> bool {
+    std::env::var("SYSTEMD_EXEC_PID").is_ok_and(|pid| has_network_of(&pid) == Some(true))
+}
+
+/// Whether this thread is in the network namespace of a process. `None` if `/proc` does not show that process.
+fn has_network_of(pid: &str) -> Option<bool> {
+    // Only root may read `ns/net` of any process. But each namespace also has its own files in `net`, for any user.
+    Some(inode(&format!("/proc/{pid}/net/dev"))? == inode("/proc/thread-self/net/dev")?)
+}
+
+fn inode(path: &str) -> Option<u64> {
+    std::fs::metadata(path).ok().map(|found| found.ino())
 }
 
 /// The device and the directory that are mounted on `/`, from the text of a file `mountinfo`.

@@ -273,6 +273,24 @@ def a_network_namespace_keeps_its_nodes_apart_unless_it_is_a_container_or_shoal_
         os.environ["SHOAL_DIR"] = t.shm
 
 
+@case(cores=0.2, shm="4g")
+def the_directory_of_the_systemd_units_connects_only_the_networks_of_services(t: Trial) -> None:
+    plugin_only()
+    need("network-namespaces")
+
+    def as_service() -> None:
+        os.environ["SYSTEMD_EXEC_PID"] = str(os.getpid())
+    subprocess.run(["sh", "-ec", "mount -t tmpfs tmpfs /run; mkdir /run/shoal"], check=True)
+    os.environ.update(SHOAL_DIR="/run/shoal", SYSTEMD_EXEC_PID=str(os.getpid()))
+    try:
+        actors = members(t, lambda: None, in_own_network(as_service), in_own_network())
+        t.equal(heard(actors), [[0, 1], [0, 1], [2]], "who hears whom, of a shell, a service and a test")
+    finally:
+        os.environ["SHOAL_DIR"] = t.shm
+        del os.environ["SYSTEMD_EXEC_PID"]
+        assert libc.umount2(b"/run", MNT_DETACH) == 0
+
+
 def as_by_an_engine(*, shm: str, has_network: bool, **environment: str) -> Setting:
     """Makes a container as Podman does. `shm` is the name of the file system on /dev/shm."""
     def enter() -> None:

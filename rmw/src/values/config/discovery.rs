@@ -2,6 +2,7 @@
 
 use shoal_registry::Reach;
 
+use super::dds_transports::{self, is_loopback};
 use super::ignored::value;
 
 /// The variables that make Fast DDS ask a server for its peers, instead of the whole network.
@@ -29,12 +30,19 @@ pub struct Discovery {
     pub static_peers: Vec<String>,
     /// Whether it uses a discovery server.
     pub has_server: bool,
+    /// Whether its configuration of DDS has only transports that stay on this computer.
+    has_local_transports: bool,
 }
 
 impl Discovery {
     /// The settings of a node, for which rcl has read the range and the peers.
     pub fn of_node(range: DiscoveryRange, static_peers: Vec<String>) -> Discovery {
-        Discovery { range, static_peers, has_server: SERVERS.into_iter().any(|name| value(name).is_some()) }
+        Discovery::new(range, static_peers, value)
+    }
+
+    fn new(range: DiscoveryRange, static_peers: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Discovery {
+        let has_server = SERVERS.into_iter().any(|name| variable(name).is_some());
+        Discovery { range, static_peers, has_server, has_local_transports: dds_transports::are_local(variable) }
     }
 
     /// Reads the settings for a program without rcl. `variable` returns the value of an environment variable that is
@@ -43,9 +51,8 @@ impl Discovery {
     /// # Errors
     /// The range has an unknown value.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Discovery, String> {
-        let has_server = SERVERS.into_iter().any(|name| variable(name).is_some());
         if variable("ROS_LOCALHOST_ONLY").is_some_and(|value| value == "1") {
-            return Ok(Discovery { range: DiscoveryRange::Localhost, static_peers: Vec::new(), has_server });
+            return Ok(Discovery::new(DiscoveryRange::Localhost, Vec::new(), variable));
         }
         let range = match variable("ROS_AUTOMATIC_DISCOVERY_RANGE").as_deref() {
             None | Some("SUBNET") => DiscoveryRange::Subnet,
@@ -60,7 +67,7 @@ impl Discovery {
         };
         let peers = variable("ROS_STATIC_PEERS").unwrap_or_default();
         let static_peers = peers.split(';').filter(|peer| !peer.is_empty()).map(str::to_owned).collect();
-        Ok(Discovery { range, static_peers, has_server })
+        Ok(Discovery::new(range, static_peers, variable))
     }
 
     /// How far the environment lets this process reach. As in rcl, an unknown range counts as `LOCALHOST`.
@@ -72,8 +79,9 @@ impl Discovery {
     pub fn reach(&self) -> Reach {
         match self.range {
             DiscoveryRange::Off => Reach::Off,
+            _ if self.has_local_transports => Reach::Localhost,
             _ if self.has_server => Reach::NamedPeers,
-            DiscoveryRange::Localhost if self.static_peers.is_empty() => Reach::Localhost,
+            DiscoveryRange::Localhost if self.static_peers.iter().all(|peer| is_loopback(peer)) => Reach::Localhost,
             DiscoveryRange::Localhost => Reach::NamedPeers,
             DiscoveryRange::Subnet | DiscoveryRange::SystemDefault => Reach::Network,
         }
@@ -83,7 +91,9 @@ impl Discovery {
 /// What limits a node with this reach, as the end of a sentence that begins "the node is limited to".
 pub fn limit(reach: Reach) -> &'static str {
     match reach {
-        Reach::Off | Reach::Localhost => "this computer (ROS_LOCALHOST_ONLY or ROS_AUTOMATIC_DISCOVERY_RANGE)",
+        Reach::Off | Reach::Localhost => {
+            "this computer (ROS_LOCALHOST_ONLY, ROS_AUTOMATIC_DISCOVERY_RANGE or its DDS configuration)"
+        }
         Reach::NamedPeers | Reach::Network => "the computers in ROS_STATIC_PEERS or behind ROS_DISCOVERY_SERVER",
     }
 }
@@ -111,6 +121,8 @@ mod tests {
             (&[server], Reach::NamedPeers),
             (&[(RANGE, "LOCALHOST"), peers], Reach::NamedPeers),
             (&[(RANGE, "LOCALHOST")], Reach::Localhost),
+            (&[(RANGE, "LOCALHOST"), ("ROS_STATIC_PEERS", "127.0.0.1;localhost")], Reach::Localhost),
+            (&[("FASTDDS_BUILTIN_TRANSPORTS", "SHM"), server], Reach::Localhost),
             (&[("ROS_LOCALHOST_ONLY", "1"), (RANGE, "SUBNET"), peers], Reach::Localhost),
             (&[(RANGE, "OFF"), peers, server], Reach::Off),
         ] {
