@@ -288,7 +288,9 @@ pub(crate) fn clear_deserted(o: &JoinOptions, own: &DomainDir, prefix: &str) {
 /// registry and the further lock files.
 fn remove_domain_files(dir: &DomainDir, has_survivors: bool) {
     // If a file cannot be removed, creating the registry fails, and the message names the path.
-    dir.remove_files(|name| name != LOCK && (!has_survivors || name == FILE || name.starts_with(LOCK)));
+    // A folder of journals has the same layout as the root of the domains, so a user can mix up the two.
+    let is_own = |name: &str| name != LOCK && !name.ends_with(".journal");
+    dir.remove_files(|name| is_own(name) && (!has_survivors || name == FILE || name.starts_with(LOCK)));
 }
 
 /// A domain whose files still exist, although all its processes were killed: no process has locked its directory.

@@ -14,6 +14,8 @@ mod file;
 mod fork;
 #[cfg(test)]
 mod tests;
+mod writers;
 
 pub use file::LockFile;
 pub use fork::{ForkSafe, fork_generation, has_forked_since};
+pub use writers::has_writer;

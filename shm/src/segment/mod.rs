@@ -34,5 +34,6 @@ pub use fault::has_lost_pages;
 pub use owned::Segment;
 pub use snapshot::Snapshot;
 pub use socket::{receive_files, send_files};
+pub(crate) use sys::file_system;
 pub use sys::{Space, reopen};
 pub use view::View;

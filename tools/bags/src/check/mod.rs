@@ -22,6 +22,7 @@ use contents::{Contents, Ending, Faults};
 use mcap::records::op;
 use scan::Scan;
 use shoal_rmw::Outcome;
+use shoal_shm::lock::has_writer;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -49,13 +50,18 @@ fn read(path: &Path, is_thorough: bool) -> Result<Contents> {
     }
     // A file of unknown format may be an MCAP file whose first bytes are corrupted.
     let (storage, packing) = format::of(path, &file).unwrap_or((Storage::Mcap, None));
+    // Ask before reading. If the writer has ended, the reading then sees everything that it wrote.
+    let is_written = has_writer(&file) == Some(true);
     let contents = match (storage, packing) {
         (Storage::Mcap, None) => mcap_file(path, &file, found.len(), is_thorough),
         (Storage::Mcap, Some(packing)) => compressed_mcap(path, &file, packing, found.len()),
         (Storage::Sqlite, _) => sqlite(path, found.len(), is_thorough),
         (Storage::Journal, _) => journal(path, found.len()),
-    };
-    Ok(Contents { storage, packing, ..contents? })
+    }?;
+    // A database has no footer that would show that it is complete.
+    let may_grow = contents.ending != Ending::Closed || storage == Storage::Sqlite;
+    let ending = if is_written && may_grow { Ending::Growing } else { contents.ending };
+    Ok(Contents { storage, packing, ending, ..contents })
 }
 
 fn mcap_file(path: &Path, file: &File, bytes: u64, is_thorough: bool) -> Result<Contents> {
@@ -63,7 +69,7 @@ fn mcap_file(path: &Path, file: &File, bytes: u64, is_thorough: bool) -> Result<
     if let Some(index) = index.filter(|index| index.describes_all()) {
         return Ok(Contents::of_index(path, bytes, &index));
     }
-    // Check the lock before the scan. If the recorder has ended, the scan then sees everything that it wrote.
+    // The lock of `shoal record` shows in the cases in which the kernel does not report a writer.
     let is_growing = fs::is_locked(file).map_err(at("ask for the lock of", path))?;
     let scan = Scan::read(file).map_err(at("read", path))?;
     Ok(scan.ok_or_else(|| format::error(path, file))?.into_contents(path, is_growing))

@@ -7,7 +7,8 @@
 use super::chunk::Chunk;
 use super::closed::{Closed, ClosedFiles};
 use super::description::{Description, append_record};
-use super::fs::{is_missing, remove, replace};
+use super::edits::write_metadata;
+use super::fs::{FileOptions, claim_folder, is_missing, remove};
 use super::histories::Histories;
 use super::writer::{Compression, McapWriter, Written};
 use crate::error::{Error, Result, at};
@@ -57,8 +58,10 @@ pub(crate) struct BagWriter {
     has_unlisted_files: bool,
     /// The channel IDs of the topics that have not had a message yet.
     new_channels: BTreeSet<u16>,
-    /// A flush has promised that the bag survives a power cut, so later file replacements must sync first.
-    is_durable: bool,
+    /// Files become durable once a flush has promised that the bag survives a power cut.
+    pub(crate) file_options: FileOptions,
+    /// A recorder that waits for a snapshot has no file yet, so only this lock shows that its folder is in use.
+    _claim: Option<File>,
     open: Option<McapWriter>,
     /// The depth of each latched channel of the open file. It is stored when the file is closed.
     histories: Histories,
@@ -88,6 +91,7 @@ impl BagWriter {
             id: std::hash::RandomState::new().build_hasher().finish(),
             compression,
             distribution: std::env::var("ROS_DISTRO").unwrap_or_default(),
+            _claim: claim_folder(folder)?,
             ..BagWriter::default()
         })
     }
@@ -108,7 +112,7 @@ impl BagWriter {
         // Create the next file before closing this one: `shoal tail` treats a closed file without a successor as the
         // end of the bag.
         let next =
-            McapWriter::create(&path, self.compression, &[rosbag2, own], self.is_durable, self.is_always_complete)?;
+            McapWriter::create(&path, self.compression, &[rosbag2, own], self.file_options, self.is_always_complete)?;
         if let Some(previous) = self.open.replace(next) {
             self.finish(previous)?;
         }
@@ -205,7 +209,8 @@ impl BagWriter {
         }
         let custom_data = [&self.custom_data[..], &[entry]].concat();
         let text = Description { custom_data: &custom_data, ..self.described(&self.listed(&topics), &files) }.file();
-        replace(&folder.join("metadata.yaml"), text.as_bytes(), false)
+        let options = FileOptions { is_durable: false, ..self.file_options };
+        write_metadata(&folder.join("metadata.yaml"), &text, options).map(drop)
     }
 
     /// The bag's metadata with these topics and files. With empty lists, it is the record that each MCAP file embeds.
@@ -312,12 +317,12 @@ impl BagWriter {
         self.description_size = text.len() as u64;
         self.undescribed_bytes = 0;
         self.has_unlisted_files = false;
-        replace(&self.folder.join("metadata.yaml"), text.as_bytes(), self.is_durable)
+        write_metadata(&self.folder.join("metadata.yaml"), &text, self.file_options).map(drop)
     }
 
     /// Makes all later file replacements durable, and lists all files. Call this before the bag is synced.
     pub(crate) fn make_durable(&mut self) -> Result<()> {
-        self.is_durable = true;
+        self.file_options.is_durable = true;
         if self.has_unlisted_files {
             self.describe()?;
         }

@@ -2,6 +2,7 @@
 //!
 //! Version 8 is the newest that the rosbag2 of Humble, Jazzy and Kilted all read.
 
+use super::edits::with_checksum;
 use super::records::push;
 use super::writer::{McapWriter, Written};
 use crate::error::{Result, at};
@@ -34,7 +35,7 @@ impl Description<'_> {
         for line in self.text().lines() {
             let _ = writeln!(out, "  {line}");
         }
-        out
+        with_checksum(out)
     }
 
     /// The record with which an MCAP file describes itself.

@@ -4,13 +4,26 @@
 //! lock belongs to the open file description, so a reader in the same process sees it, too. Testing for the lock does
 //! not take it.
 
-use crate::error::at;
+use crate::error::{Error, at};
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
-use std::fs::File;
+use shoal_shm::segment::Access;
+use std::fs::{File, Permissions, TryLockError};
 use std::io::{IoSlice, Read, Result, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
+
+/// The ending of a file's name until the file is complete. A plain `.new` could be that of a user's file.
+pub(crate) const UNFINISHED: &str = ".shoal.new";
+
+/// How new files are written.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct FileOptions {
+    /// A file is synced before it gets its name, because some file systems store the rename before the data.
+    pub(crate) is_durable: bool,
+    /// Who may open the file. `None`: the umask decides.
+    pub(crate) access: Option<Access>,
+}
 
 /// Locks the file until it is closed. Returns false if another writer holds the lock.
 pub(crate) fn try_lock(file: &File) -> Result<bool> {
@@ -26,6 +39,16 @@ pub(crate) fn is_locked(file: &File) -> Result<bool> {
     let mut asked = whole_file(nix::libc::F_RDLCK);
     fcntl(file, FcntlArg::F_OFD_GETLK(&mut asked))?;
     Ok(i32::from(asked.l_type) != nix::libc::F_UNLCK)
+}
+
+/// Keeps other recorders out of a folder until the result is dropped. `None`: the folder cannot be locked, as on NFS.
+pub(crate) fn claim_folder(folder: &Path) -> crate::error::Result<Option<File>> {
+    let Ok(file) = File::open(folder) else { return Ok(None) };
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(TryLockError::WouldBlock) => Err(Error::Exists { path: folder.to_owned() }),
+        Err(TryLockError::Error(_)) => Ok(None),
+    }
 }
 
 fn whole_file(kind: i32) -> nix::libc::flock {
@@ -50,19 +73,42 @@ pub(super) fn is_missing(path: &Path) -> bool {
     matches!(path.try_exists(), Ok(false))
 }
 
-/// Creates an empty file for reading and writing. A leftover of that name is removed instead of truncated, because it
-/// may be a link to another file.
-pub(crate) fn create_fresh(path: &Path) -> Result<File> {
-    let _ = std::fs::remove_file(path);
-    File::options().read(true).write(true).create_new(true).open(path)
+/// Whether a name is in use, even by a symbolic link that leads nowhere.
+pub(crate) fn is_taken(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
 }
 
-/// Writes `PATH.new` and renames it to `PATH`, so a reader finds either the old text or the new text. With `is_durable`
-/// the data is synced first, because some file systems store the rename before the data.
-pub(crate) fn replace(path: &Path, text: &[u8], is_durable: bool) -> crate::error::Result<()> {
-    let hidden = beside(path, ".new");
-    let mut file = create_fresh(&hidden).map_err(at("write", &hidden))?;
-    let written = file.write_all(text).and_then(|()| if is_durable { file.sync_data() } else { Ok(()) });
+/// The names for the backups of a file, in the order in which they are used.
+pub(crate) fn backup_names(path: &Path) -> impl Iterator<Item = PathBuf> {
+    std::iter::once(beside(path, ".orig")).chain((2u64..).map(|number| beside(path, &format!(".orig.{number}"))))
+}
+
+/// Creates a file that does not exist yet, for reading and writing.
+pub(crate) fn create_new(path: &Path, access: Option<Access>) -> Result<File> {
+    let mode = if access.is_some() { 0o600 } else { 0o666 };
+    let file = File::options().read(true).write(true).create_new(true).mode(mode).open(path)?;
+    if let Some(Access::Group(group)) = access {
+        if file.metadata()?.gid() != group {
+            fchown(&file, None, Some(group))?;
+        }
+        file.set_permissions(Permissions::from_mode(0o660))?;
+    }
+    Ok(file)
+}
+
+/// Creates the [unfinished](UNFINISHED) version of a file. The leftover of a killed process is removed instead of
+/// truncated, because it may be a link to another file.
+pub(crate) fn create_unfinished(path: &Path, access: Option<Access>) -> crate::error::Result<(PathBuf, File)> {
+    let hidden = beside(path, UNFINISHED);
+    let _ = std::fs::remove_file(&hidden);
+    let file = create_new(&hidden, access).map_err(at("create", &hidden))?;
+    Ok((hidden, file))
+}
+
+/// Writes a new file and renames it to `path`, so a reader finds either the old text or the new text.
+pub(super) fn replace(path: &Path, text: &[u8], options: FileOptions) -> crate::error::Result<()> {
+    let (hidden, mut file) = create_unfinished(path, options.access)?;
+    let written = file.write_all(text).and_then(|()| if options.is_durable { file.sync_data() } else { Ok(()) });
     let renamed = written.and_then(|()| std::fs::rename(&hidden, path));
     renamed.inspect_err(|_| drop(std::fs::remove_file(&hidden))).map_err(at("write", path))
 }

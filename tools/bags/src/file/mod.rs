@@ -11,6 +11,7 @@ pub(crate) mod chunk;
 pub(crate) mod closed;
 mod complete;
 pub(crate) mod description;
+pub(crate) mod edits;
 pub(crate) mod format;
 pub(crate) mod frame;
 pub(crate) mod fs;

@@ -5,7 +5,7 @@
 
 use super::chunk::Chunk;
 use super::complete::OpenEnd;
-use super::fs::{self, create_fresh, total_length, write_all};
+use super::fs::{self, FileOptions, UNFINISHED, total_length, write_all};
 use super::index::{Index, push_schema};
 use super::records::{push, set_length};
 use crate::error::{Error, Result, at};
@@ -54,27 +54,27 @@ pub(crate) struct McapWriter {
 
 impl McapWriter {
     /// Creates a file. The file gets its final name only after it is locked and has its header and metadata, so a
-    /// reader never finds it without them. With `is_durable` this also holds after a power cut. With
-    /// `is_always_complete`, a reader also finds a summary and a footer, after the chunks of the last
-    /// [`commit`](Self::commit).
+    /// reader never finds it without them. With `is_always_complete`, a reader also finds a summary and a footer, after
+    /// the chunks of the last [`commit`](Self::commit).
     pub(crate) fn create(
         path: &Path,
         compression: Compression,
         metadata: &[Metadata],
-        is_durable: bool,
+        options: FileOptions,
         is_always_complete: bool,
     ) -> Result<McapWriter> {
-        let hidden = path.with_extension("mcap.new");
-        let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
-        let is_free = fs::try_lock(&file).map_err(at("lock", &hidden))?;
-        if !is_free {
+        // Of two recorders, only one can create this file. The other one fails here, or later finds the final name.
+        let hidden = fs::beside(path, UNFINISHED);
+        let file = fs::create_new(&hidden, options.access).map_err(at("create", &hidden))?;
+        if fs::is_taken(path) || !fs::try_lock(&file).map_err(at("lock", &hidden))? {
+            let _ = std::fs::remove_file(&hidden);
             return Err(Error::Exists { path: path.to_owned() });
         }
         let open_end = is_always_complete.then(OpenEnd::default);
         let mut made = McapWriter { compression, open_end, ..McapWriter::over(path, file) };
         made.begin(metadata)?;
         made.commit()?;
-        if is_durable {
+        if options.is_durable {
             made.file.sync_data().map_err(at("write", &hidden))?;
         }
         std::fs::rename(&hidden, path).map_err(at("create", path))?;

@@ -72,7 +72,7 @@ pub(super) fn leading_entry(path: &Path, name: &str, key: &str) -> Option<String
     }
 }
 
-pub(super) fn name_and_number(file: &Path) -> Option<(&str, u64)> {
+pub(crate) fn name_and_number(file: &Path) -> Option<(&str, u64)> {
     let (name, number) = file.file_name()?.to_str()?.strip_suffix(".mcap")?.rsplit_once('_')?;
     Some((name, number.parse().ok()?))
 }
@@ -95,7 +95,7 @@ pub(super) fn ends_with(path: &Path, endings: &[&str]) -> bool {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum State {
+pub(crate) enum State {
     Growing,
     /// The recorder has ended without closing the file.
     Open,
@@ -103,7 +103,7 @@ pub(super) enum State {
 }
 
 /// The state of a file of `shoal record`. A file that cannot be opened adds no topics, so it counts as closed.
-pub(super) fn state_of(path: &Path) -> State {
+pub(crate) fn state_of(path: &Path) -> State {
     let Ok(file) = File::open(path) else { return State::Closed };
     if fs::is_locked(&file).unwrap_or(false) {
         State::Growing

@@ -8,6 +8,7 @@
 
 use super::cause::{REPETITION_PERIOD, SaveCause};
 use super::output::free_space;
+use super::ownership::is_unchanged;
 use super::report::{Event, OnEvent};
 use super::saved;
 use crate::error::{Error, Result, at};
@@ -114,7 +115,7 @@ impl Worker {
 
     /// Queues a repetition, and discards the repetition that was waiting before it.
     fn defer(&mut self, job: Job) {
-        if let Some(index) = self.waiting.iter().position(|earlier| earlier.may_wait) {
+        if let Some(index) = self.waiting.iter().position(|earlier| earlier.may_wait && is_unchanged(&earlier.bag)) {
             let earlier = self.waiting.remove(index);
             if let Err(error) = discard(&earlier.bag) {
                 self.tell(Event::Warning(error.to_string()));

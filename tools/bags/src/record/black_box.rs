@@ -11,6 +11,7 @@ use super::control::Requests;
 use super::hangs::Hangs;
 use super::options::BlackBoxOptions;
 use super::output::free_space;
+use super::ownership::{CURRENT, has_recorded_file, is_unchanged};
 use super::report::{Event, OnEvent};
 use super::saved::{self, Reason, Saved};
 use crate::error::{Error, Result, at};
@@ -25,8 +26,6 @@ use std::time::{Duration, Instant, SystemTime};
 /// How long after a node's death the black box is saved. The bag then also has the first reactions of other nodes, and
 /// nodes that die together cause one bag.
 const AFTERMATH: Duration = Duration::from_secs(1);
-
-const CURRENT: &str = "current";
 
 /// The name of a bag whose files are being linked.
 const SAVING: &str = ".saving";
@@ -131,18 +130,24 @@ impl BlackBox {
         let is_repetition = saved.iter().any(|bag| bag.reason == Reason::Crash && bag.is_recent());
         let mut waiting = self.waiting()?;
         // As on the disk, only the newest bag of a regular stop stays.
-        while waiting.iter().filter(|bag| bag.reason == Reason::Stop).count() > 1 {
-            let oldest = waiting.iter().position(|bag| bag.reason == Reason::Stop).unwrap_or_default();
+        let is_stop = |bag: &Saved| bag.reason == Reason::Stop && is_unchanged(&bag.path);
+        while waiting.iter().filter(|bag| is_stop(bag)).count() > 1 {
+            let oldest = waiting.iter().position(is_stop).unwrap_or_default();
             discard(&waiting.remove(oldest).path)?;
         }
         let mut crashes = Vec::new();
         for folder in [&self.folder].into_iter().chain(&self.memory) {
+            // An ordinary recorder may be writing a bag of that name.
+            let _claim = fs::claim_folder(&folder.join(CURRENT))?;
             let incident = Incident::now(Reason::Crash, "the previous recorder did not end regularly");
             crashes.extend(self.rename_current(folder, Incident { is_repetition, ..incident })?);
         }
         // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, and the new crash bags.
         let room = MAX_WAITING - crashes.len();
-        for bag in waiting.split_off(room.min(waiting.len())) {
+        while waiting.len() > room
+            && let Some(newest) = waiting.iter().rposition(|bag| is_unchanged(&bag.path))
+        {
+            let bag = waiting.remove(newest);
             discard(&bag.path)?;
             let text = format!("{} is given up, because too many bags wait for the disk", bag.path.display());
             self.events.push(Event::Warning(text));
@@ -179,20 +184,17 @@ impl BlackBox {
         Ok(bags)
     }
 
-    /// Gives the `current` of a folder the name of a saved bag, unless it has no files.
+    /// Gives the `current` of a folder the name of a saved bag, unless no recorder has written to it.
     fn rename_current(&self, folder: &Path, incident: Incident) -> Result<Option<Job>> {
         let current = folder.join(CURRENT);
         let Ok(entries) = std::fs::read_dir(&current) else { return Ok(None) };
         let time = current.metadata().and_then(|found| found.modified()).map_err(at("read", &current))?;
-        let mut has_files = false;
         for path in entries.flatten().map(|entry| entry.path()) {
-            if path.extension().is_some_and(|extension| extension == "new") {
+            if path.to_string_lossy().ends_with(fs::UNFINISHED) {
                 std::fs::remove_file(&path).map_err(at("remove", &path))?;
-            } else {
-                has_files = true;
             }
         }
-        if !has_files {
+        if !has_recorded_file(&current) {
             return Ok(None);
         }
         self.name_as_saved(&current, Incident { time, ..incident }).map(Some)

@@ -18,6 +18,7 @@ pub(crate) mod losses;
 mod offers;
 pub(crate) mod options;
 mod output;
+mod ownership;
 mod queue;
 pub(crate) mod recorder;
 pub(crate) mod report;

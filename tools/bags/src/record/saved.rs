@@ -3,6 +3,7 @@
 //! A *repetition* is an incident with the same cause as a recent one, as when a node keeps crashing and restarting.
 
 use super::cause::{REPETITION_PERIOD, SaveCause};
+use super::ownership::is_unchanged;
 use crate::error::{Result, at};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -79,7 +80,8 @@ pub(super) fn next_name(saved: &[Saved], reason: Reason, is_repetition: bool, ti
     format!("{number:04}_{time}_{}{again}", reason.name())
 }
 
-/// Removes bags until `limit` are left for each kind of incident, and one from a regular stop.
+/// Removes bags until `limit` are left for each kind of incident, and one from a regular stop. A bag that the user
+/// has changed does not count, and stays.
 pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
     let saved = list(folder)?;
     for reason in Reason::ALL {
@@ -88,6 +90,7 @@ pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
         if bags.clone().count() <= limit {
             continue;
         }
+        let bags = bags.filter(|bag| is_unchanged(&bag.path));
         let mut bags: Vec<_> = bags.map(|bag| (bag, SaveCause::of_bag(&bag.path))).collect();
         while bags.len() > limit {
             let (bag, _) = bags.remove(least_needed(&bags));

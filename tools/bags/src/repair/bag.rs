@@ -15,7 +15,7 @@ use crate::read::bag::{Bag, is_empty};
 use crate::read::custom_data::{HAD_FEWER_MESSAGES, WAS_MISSING};
 use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, Metadata, folder_of};
-use crate::read::numbered::is_own;
+use crate::read::numbered::{State, is_own, state_of};
 use crate::read::sqlite::has_log;
 use crate::read::truncation::whole_version;
 use std::fs::File;
@@ -49,7 +49,7 @@ pub enum RepairEvent {
     Described {
         /// `metadata.yaml`
         path: PathBuf,
-        /// The backup of the previous `metadata.yaml`, if another program wrote that file.
+        /// The backup of the previous `metadata.yaml`, if that file was edited, or another program wrote it.
         original: Option<PathBuf>,
     },
 }
@@ -162,8 +162,6 @@ fn bag_listing(file: &Path) -> Option<Bag> {
 struct Update {
     path: PathBuf,
     text: String,
-    /// Whether the present file is from `shoal record`, and needs no backup.
-    replaces_own: bool,
     /// What is reported once the file is written.
     remarks: Vec<RepairEvent>,
 }
@@ -171,7 +169,7 @@ struct Update {
 impl Update {
     fn write(self, on_event: &mut dyn FnMut(RepairEvent)) -> Result<()> {
         if std::fs::read(&self.path).ok().as_deref() != Some(self.text.as_bytes()) {
-            let original = description::write(&self.path, &self.text, self.replaces_own)?;
+            let original = description::write(&self.path, &self.text)?;
             on_event(RepairEvent::Described { path: self.path, original });
             self.remarks.into_iter().for_each(on_event);
         }
@@ -191,7 +189,9 @@ fn describe(bag: &Bag, checked: &[Contents], on_event: &mut dyn FnMut(RepairEven
     }
     // A running recorder updates `metadata.yaml` itself. Journals and folders of mixed formats have none.
     let is_other = |file: &Contents| file.storage == Storage::Journal || file.storage != files[0].storage;
-    if files.iter().any(|file| file.ending == Ending::Growing || is_other(file)) {
+    // The open file of a black box looks closed, so only its lock shows the recorder.
+    let is_written = |file: &Contents| file.ending == Ending::Growing || state_of(&file.path) == State::Growing;
+    if files.iter().any(|file| is_written(file) || is_other(file)) {
         return Ok(None);
     }
     // `is_recorded`: `shoal record` has written all files. `stock` checks what rosbag2 needs of `metadata.yaml`.
@@ -221,8 +221,7 @@ fn describe(bag: &Bag, checked: &[Contents], on_event: &mut dyn FnMut(RepairEven
     if is_recorded && bag.metadata.is_none() && !files.last().is_some_and(has_final_custom_data) {
         remarks.push(RepairEvent::LossesUnknown);
     }
-    let replaces_own = is_recorded && bag.metadata.is_some();
-    Ok(Some(Update { path: folder.join(metadata::NAME), text, replaces_own, remarks }))
+    Ok(Some(Update { path: folder.join(metadata::NAME), text, remarks }))
 }
 
 /// Describes the damage that readers could no longer detect after the repair, followed by advice on clearing the mark.

@@ -5,7 +5,8 @@ use crate::check::contents::Contents;
 use crate::check::scan::Scan;
 use crate::error::{Error, Result, at};
 use crate::file::format;
-use crate::file::fs::{self, beside, create_fresh};
+use crate::file::fs;
+use shoal_shm::segment::Access;
 use std::fs::File;
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
@@ -21,9 +22,9 @@ impl<'a> RepairedCopy<'a> {
     /// Writes the readable contents of `old` to the copy, and closes the copy with a summary and a footer. The copy
     /// is marked as incomplete if there is `damage`.
     pub(super) fn write(path: &'a Path, old: &File, damage: &[String]) -> Result<RepairedCopy<'a>> {
-        let hidden = beside(path, ".new");
-        // The caller holds the lock on `old`, so an existing copy is the leftover of a killed repair.
-        let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
+        // The caller holds the lock on `old`, so an existing copy is the leftover of a killed repair. The copy is
+        // private until it gets the permissions of the original.
+        let (hidden, file) = fs::create_unfinished(path, Some(Access::Owner))?;
         if !fs::try_lock(&file).map_err(at("lock", &hidden))? {
             return Err(Error::Growing { path: path.to_owned() });
         }

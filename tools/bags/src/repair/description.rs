@@ -4,7 +4,8 @@
 use super::stock::{self, fresh, is_entry_of, new_topic};
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result, at};
-use crate::file::fs::{beside, replace};
+use crate::file::edits::{with_checksum, write_metadata};
+use crate::file::fs::FileOptions;
 use crate::file::index::span;
 use crate::read::bag::Bag;
 use crate::read::custom_data::{self, WAS_CORRUPTED, WAS_TRUNCATED};
@@ -31,7 +32,7 @@ pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[Strin
         top.set(custom_data::KEY, entries);
     }
     root.set(TOP, top);
-    let text = root.document();
+    let text = with_checksum(root.document());
     let is_right = |read: Metadata| {
         let listed = read.files(folder);
         let names = listed.iter().map(|path| path.file_name());
@@ -44,12 +45,9 @@ pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[Strin
     }
 }
 
-/// Replaces `metadata.yaml`, and returns the path of the backup. Metadata of `shoal record` (`is_own`) needs no backup,
-/// because the new text has all of its information.
-pub(super) fn write(path: &Path, text: &str, is_own: bool) -> Result<Option<PathBuf>> {
-    let before = std::fs::read(path).ok().filter(|before| !is_own && !before.is_empty());
-    let original = before.map(|before| keep(path, &before)).transpose()?;
-    replace(path, text.as_bytes(), true)?;
+/// Replaces `metadata.yaml`, and returns the path of the backup.
+pub(super) fn write(path: &Path, text: &str) -> Result<Option<PathBuf>> {
+    let original = write_metadata(path, text, FileOptions { is_durable: true, access: None })?;
     // Some file systems cannot sync a folder.
     let _ = std::fs::File::open(folder_of(path)).and_then(|folder| folder.sync_all());
     if std::fs::read_to_string(path).map_err(at("read", path))? == text {
@@ -57,16 +55,6 @@ pub(super) fn write(path: &Path, text: &str, is_own: bool) -> Result<Option<Path
     } else {
         Err(at("read back", path)(std::io::Error::other("its text differs from what was written")))
     }
-}
-
-/// Writes a backup of `text`, and returns its path. Backups of earlier repairs are not overwritten.
-fn keep(path: &Path, text: &[u8]) -> Result<PathBuf> {
-    let (mut copy, mut number) = (beside(path, ".orig"), 1);
-    while copy.exists() && std::fs::read(&copy).ok().as_deref() != Some(text) {
-        number += 1;
-        copy = beside(path, &format!(".orig.{number}"));
-    }
-    replace(&copy, text, true).map(|()| copy)
 }
 
 /// The text with which a file with corrupted bytes is marked as incomplete.

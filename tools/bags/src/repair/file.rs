@@ -7,8 +7,10 @@ use crate::check::scan::Scan;
 use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
 use crate::file::fs;
+use crate::read::numbered::is_own;
+use shoal_shm::lock::has_writer;
 use std::fs::{File, OpenOptions};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// What [`repair`] has done.
 #[derive(Clone, Debug)]
@@ -19,6 +21,8 @@ pub struct Repaired {
     pub after: Contents,
     /// Whether the file was rewritten.
     pub is_changed: bool,
+    /// The new name of the original, which is kept if the kernel does not report whether a program still writes it.
+    pub original: Option<PathBuf>,
 }
 
 /// Repairs, indexes and closes one MCAP file. [`repair_bag`](crate::repair_bag) also updates `metadata.yaml`.
@@ -34,12 +38,14 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     if path.is_dir() {
         return Err(Error::Folder { path: path.to_owned() });
     }
+    // Ask before this process opens the file for writing, which the lock needs.
+    let is_written = has_writer(&File::open(path).map_err(at("open", path))?);
     let old = OpenOptions::new().read(true).write(true).open(path).map_err(at("open", path))?;
     if format::of(path, &old).is_ok_and(|found| found != (Storage::Mcap, None)) {
         return Err(format::error(path, &old));
     }
     let growing = || Error::Growing { path: path.to_owned() };
-    if !fs::try_lock(&old).map_err(at("lock", path))? {
+    if is_written == Some(true) || !fs::try_lock(&old).map_err(at("lock", path))? {
         return Err(growing());
     }
     let version = |file: &File| file.metadata().and_then(|found| Ok((found.len(), found.modified()?)));
@@ -48,7 +54,7 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     let scan = scan.ok_or_else(|| format::error(path, &old))?;
     let before = scan.into_contents(path, false);
     if !before.needs_repair() {
-        return Ok(Repaired { after: before.clone(), before, is_changed: false });
+        return Ok(Repaired { after: before.clone(), before, is_changed: false, original: None });
     }
     let mut damage = Vec::new();
     if before.fault_count > 0 {
@@ -63,6 +69,15 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     if version(&old).map_err(at("read", path))? != version_before {
         return Err(growing());
     }
+    // The lock has shown that `shoal record` has ended.
+    let original = if is_written.is_none() && !is_own(path) { Some(keep(path)?) } else { None };
     copy.replace(&old)?;
-    Ok(Repaired { before, after, is_changed: true })
+    Ok(Repaired { before, after, is_changed: true, original })
+}
+
+/// Gives a file a second name, under which the later messages of its writer arrive. A killed repair leaves that name.
+fn keep(path: &Path) -> Result<PathBuf> {
+    let name = fs::backup_names(path).find(|name| !fs::is_taken(name)).unwrap_or_default();
+    std::fs::hard_link(path, &name).map_err(at("keep the original as", &name))?;
+    Ok(name)
 }

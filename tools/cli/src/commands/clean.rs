@@ -74,7 +74,7 @@ fn remove_abandoned(abandoned: AbandonedDomain, domain: &str, dry_run: bool) -> 
     if abandoned.remove().map_err(|source| Problem::Read { path, source })? {
         Ok(vec![format!("{what} removed: no process used it")])
     } else {
-        Ok(vec![format!("domain {domain}: not removed: a process has just joined it")])
+        Ok(vec![format!("domain {domain}: not removed: a process has just joined it, or the folder has journals")])
     }
 }
 

@@ -57,11 +57,15 @@ fn text(event: &RepairEvent) -> String {
             let changed = match repaired.before.fault_count {
                 0 => "",
                 _ => {
-                    "Some of its bytes had changed, so it is marked as incomplete. A chunk with a wrong checksum is left \
-                     out. A chunk without a checksum is kept, and may have altered messages:\n"
+                    "Some of its bytes had changed, so it is marked as incomplete. A chunk with a wrong checksum is \
+                     left out. A chunk without a checksum is kept, and may have altered messages:\n"
                 }
             };
-            format!("{} is repaired, and was read back: {kept}.\n{changed}{}", shown(path), faults(&repaired.before))
+            let original = repaired.original.as_ref().map_or(String::new(), |path| {
+                format!(" The original is {}; delete it once you know that no program writes it.", shown(path))
+            });
+            let faults = faults(&repaired.before);
+            format!("{} is repaired, and was read back: {kept}.{original}\n{changed}{faults}", shown(path))
         }
     }
 }

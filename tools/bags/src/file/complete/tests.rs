@@ -31,7 +31,7 @@ struct Recording {
 impl Recording {
     fn new() -> Recording {
         let folder = TempDir::on_disk();
-        let writer = McapWriter::create(&folder.join("a.mcap"), Compression::None, &[], false, true);
+        let writer = McapWriter::create(&folder.join("a.mcap"), Compression::None, &[], Default::default(), true);
         Recording { writer: writer.expect("a new file"), _folder: folder }
     }
 

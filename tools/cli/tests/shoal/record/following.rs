@@ -78,7 +78,7 @@ fn no_message_is_in_a_file_before_the_description_has_its_topic() {
     let mut recording = robot.record(&["/t", "--flush-interval", "0.01"]);
     recording.hear("records /t");
     // This ends the recorder where it next writes the description.
-    std::fs::create_dir(robot.bag().join("metadata.yaml.new")).expect("the name is free");
+    std::fs::create_dir(robot.bag().join("metadata.yaml.shoal.new")).expect("the name is free");
     publish(&publisher, 0..1);
     assert_ne!(recording.wait(), Some(0));
     let mut follower = McapFollower::open(&files(&robot.bag())[0]).expect("it opens");

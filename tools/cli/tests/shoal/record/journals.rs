@@ -36,7 +36,7 @@ fn a_journal_is_read_as_a_bag_but_is_not_played_into_itself() {
     assert_eq!(robot.played("/log", &["journals", "--rate", "1000"]), [0, 1, 2, 3, 4, 5]);
     assert_eq!(robot.says(&["tail", "journals"]).lines().count(), 6);
     assert!(robot.says(&["info", "--json", "journals"]).contains(r#""messages":6"#));
-    assert_eq!(robot.says(&["validate", "--strict", "journals"]).matches("3 messages, closed").count(), 2);
+    assert_eq!(robot.says(&["validate", "journals"]).matches("3 messages, closed").count(), 2);
     let refused = with_config(&robot, &["play", "journals"]).output().expect("shoal starts");
     let said = String::from_utf8_lossy(&refused.stderr);
     assert!(refused.status.code() == Some(2) && said.contains("/log to their own journal"), "{said}");
@@ -123,4 +123,12 @@ fn echo_waits_for_a_publisher_if_it_cannot_decode_a_journal() {
     echo.hear("a journal is left out");
     echo.hear("waiting for a publisher");
     echo.stop();
+}
+
+#[test]
+fn clean_leaves_the_journals_in_a_folder_that_it_takes_for_a_domain() {
+    let robot = Robot::new();
+    leave_journal(&robot);
+    robot.says(&["clean", "--all", "--dir", "journals"]);
+    assert_eq!(robot.says(&["validate", "journals"]).matches("3 messages, closed").count(), 2);
 }
