@@ -18,10 +18,19 @@ pub(crate) struct ClosedFiles {
     pub(crate) recorded: Duration,
     /// The files from this number on are not removed, because they are the parts of the newest snapshot.
     pub(crate) protected_from: Option<usize>,
-    /// The number of the file that was open when an unsaved incident occurred. While this is set, no file expires.
-    incident: Option<usize>,
+    /// The first incident that has not been saved yet.
+    incident: Option<Moment>,
     /// The byte limit has removed a file that the other limits would have kept.
     pub(crate) was_cut_short: bool,
+}
+
+/// A moment of the recording.
+#[derive(Clone, Copy)]
+struct Moment {
+    /// The number of the file that was open.
+    file: usize,
+    /// The value of [`ClosedFiles::recorded`].
+    recorded: Duration,
 }
 
 /// When the oldest file of a bag is removed.
@@ -58,14 +67,21 @@ impl ClosedFiles {
 
     /// Records whether an incident waits to be saved.
     pub(crate) fn set_has_incident(&mut self, has_incident: bool) {
-        self.incident = has_incident.then(|| self.incident.unwrap_or(self.count()));
+        let now = Moment { file: self.count(), recorded: self.recorded };
+        self.incident = has_incident.then(|| self.incident.unwrap_or(now));
     }
 
     /// Whether the files since the incident fill a third of the byte limit. More would displace what led up to it.
     pub(crate) fn is_aftermath_full(&self) -> bool {
         let Some((incident, limits)) = self.incident.zip(self.retention) else { return false };
-        let later = self.files.iter().skip(incident.saturating_sub(self.removed));
+        let later = self.files.iter().skip(incident.file.saturating_sub(self.removed));
         later.map(|file| file.written.bytes).sum::<u64>() >= limits.bytes / 3
+    }
+
+    /// The age of a file with this `closed_at`. It counts up to an unsaved incident, so that the messages after the
+    /// incident do not displace those that led up to it.
+    fn age(&self, closed_at: Duration) -> Duration {
+        self.incident.map_or(self.recorded, |incident| incident.recorded).saturating_sub(closed_at)
     }
 
     /// Takes the oldest files beyond the limits out of the list.
@@ -75,7 +91,7 @@ impl ClosedFiles {
         let mut surplus = Vec::new();
         while self.protected_from.is_none_or(|first| self.removed < first) {
             let Some(oldest) = self.files.front() else { break };
-            let is_expired = self.incident.is_none() && self.recorded - oldest.closed_at > limits.age;
+            let is_expired = self.age(oldest.closed_at) > limits.age;
             if self.files.len() < limits.files && !is_expired {
                 if bytes <= limits.bytes || self.files.len() == 1 {
                     break;

@@ -8,11 +8,12 @@
 
 use super::cause::{REPETITION_PERIOD, SaveCause};
 use super::output::free_space;
-use super::ownership::is_unchanged;
+use super::ownership::{CURRENT, is_unchanged};
 use super::report::{Event, OnEvent};
 use super::saved;
 use crate::error::{Error, Result, at};
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
+use shoal_shm::segment::Access;
 use std::collections::HashMap;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
@@ -51,7 +52,7 @@ pub(super) struct Archive {
 impl Archive {
     /// Keeps `limit` bags for each kind of incident in `folder`. A copy that would leave less than `min_free` bytes
     /// fails.
-    pub(super) fn start(folder: &Path, limit: usize, min_free: u64) -> Result<Archive> {
+    pub(super) fn start(folder: &Path, limit: Option<usize>, min_free: u64) -> Result<Archive> {
         let (jobs, queue) = channel();
         let (reports, events) = channel();
         let worker = Worker { folder: folder.to_owned(), limit, min_free, waiting: Vec::new(), events: reports };
@@ -84,7 +85,7 @@ impl Archive {
 
 struct Worker {
     folder: PathBuf,
-    limit: usize,
+    limit: Option<usize>,
     min_free: u64,
     /// The bags that are not on the disk yet, oldest first.
     waiting: Vec<Job>,
@@ -152,7 +153,7 @@ impl Worker {
 
     fn write(&self, job: &Job) -> Result<()> {
         if !self.is_in_memory(job) {
-            return sync(&job.bag).and(saved::remove_surplus(&self.folder, self.limit));
+            return sync(&job.bag).and(self.remove_surplus());
         }
         let path = self.folder.join(job.bag.file_name().unwrap_or_default());
         // The previous recorder may have been killed just before it removed the bag from memory.
@@ -165,7 +166,11 @@ impl Worker {
         sync(&path)?;
         discard(&job.bag)?;
         self.tell(Event::Saved { path, reason: job.reason.clone() });
-        saved::remove_surplus(&self.folder, self.limit)
+        self.remove_surplus()
+    }
+
+    fn remove_surplus(&self) -> Result<()> {
+        saved::remove_surplus(&self.folder, self.limit, &mut |event| self.tell(event))
     }
 
     fn copy(&self, bag: &Path, to: &Path) -> Result<()> {
@@ -178,7 +183,9 @@ impl Worker {
         std::fs::create_dir(to).map_err(at("create", to))?;
         for file in files {
             let copy = to.join(file.file_name());
-            std::fs::copy(file.path(), &copy).map_err(at("write", &copy))?;
+            // `fs::copy` would also copy the permissions, but bags on the disk follow the umask.
+            let mut from = File::open(file.path()).map_err(at("read", &file.path()))?;
+            File::create_new(&copy).and_then(|mut to| std::io::copy(&mut from, &mut to)).map_err(at("write", &copy))?;
         }
         sync(to)
     }
@@ -211,8 +218,9 @@ fn sync(bag: &Path) -> Result<()> {
 /// the disk. Returns the largest bag size at which all of them fit.
 ///
 /// # Errors
-/// The folder is not in a tmpfs, is too small, or is the black box's folder `disk`.
-pub(super) fn prepare_memory(folder: &Path, disk: &Path) -> Result<u64> {
+/// The folder is not in a tmpfs, is too small, is the black box's folder `disk`, or belongs to a user who has no
+/// `access` to the domain.
+pub(super) fn prepare_memory(folder: &Path, disk: &Path, access: Access) -> Result<u64> {
     let refuse = |reason: String| at("keep the black box in", folder)(std::io::Error::other(reason));
     std::fs::create_dir_all(folder).map_err(at("create", folder))?;
     let system = statfs(folder).map_err(|errno| at("ask for the free space of", folder)(errno.into()))?;
@@ -221,6 +229,13 @@ pub(super) fn prepare_memory(folder: &Path, disk: &Path) -> Result<u64> {
     }
     if folder.canonicalize().ok() == disk.canonicalize().ok() {
         return Err(refuse("it is also the folder of the saved bags; give -o a folder on a disk".into()));
+    }
+    // That user could remove the bags, or have the recorder copy other files to the disk.
+    let bags = saved::list(folder)?.into_iter().map(|bag| bag.path);
+    let mut used = [folder.join("."), folder.join(CURRENT)].into_iter().chain(bags);
+    if let Some(path) = used.find(|path| is_of_outsider(path, access)) {
+        let path = path.components().as_path().display();
+        return Err(refuse(format!("{path} belongs to another user; give --black-box-memory another folder")));
     }
     // A tmpfs without a limit reports no blocks.
     if system.blocks() == 0 {
@@ -233,6 +248,12 @@ pub(super) fn prepare_memory(folder: &Path, disk: &Path) -> Result<u64> {
         return Err(refuse(format!("it has room for {room} bytes, and needs {needed}; enlarge its tmpfs")));
     }
     Ok(room / bags)
+}
+
+/// Whether a path exists, and belongs neither to this user, nor to root, nor to the group of the domain.
+fn is_of_outsider(path: &Path, access: Access) -> bool {
+    let owners = [nix::unistd::geteuid().as_raw(), 0];
+    path.symlink_metadata().is_ok_and(|found| !owners.contains(&found.uid()) && access != Access::Group(found.gid()))
 }
 
 /// The memory that the bags of earlier recorders use. Hard links to one file count once.
@@ -251,7 +272,7 @@ mod tests {
     fn a_waiting_bag_that_makes_room_for_another_node_is_reported() {
         let memory = TempDir::in_tmpfs();
         let (events, reports) = channel();
-        let mut worker = Worker { folder: PathBuf::new(), limit: 3, min_free: 0, waiting: Vec::new(), events };
+        let mut worker = Worker { folder: PathBuf::new(), limit: None, min_free: 0, waiting: Vec::new(), events };
         for (name, reason) in [("1", "/camera died"), ("2", "/camera died"), ("3", "/planner died")] {
             let bag = memory.path().join(name);
             std::fs::create_dir(&bag).expect("a folder");

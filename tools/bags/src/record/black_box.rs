@@ -19,6 +19,7 @@ use crate::file::bag::BagWriter;
 use crate::file::fs;
 use shoal_client::Deaths;
 use shoal_rmw::{Context, Kind, graph};
+use shoal_shm::segment::Access;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
@@ -37,6 +38,8 @@ pub(super) struct BlackBox {
     pub(super) size: u64,
     /// The advice to give if `size` holds fewer seconds than requested. `None`: the user has been warned.
     advice_on_size: Option<String>,
+    /// The bytes that requested bags have to leave free on the disk. `None`: the user has limited their number.
+    min_free: Option<u64>,
     deaths: Deaths,
     /// Whether the user was warned that some process exits cannot be classified as clean or as crashes.
     has_warned_of_ends: bool,
@@ -72,7 +75,7 @@ impl Incident {
 impl BlackBox {
     /// Takes over the folders, and saves what a killed recorder has left there. If the disk has less than `min_free`
     /// bytes, nothing changes, because an empty recording would take the place of a real one.
-    pub(super) fn open(folder: &Path, options: &BlackBoxOptions, min_free: u64) -> Result<BlackBox> {
+    pub(super) fn open(folder: &Path, options: &BlackBoxOptions, min_free: u64, access: Access) -> Result<BlackBox> {
         std::fs::create_dir_all(folder).map_err(at("create", folder))?;
         let free = free_space(folder)?;
         if free < min_free {
@@ -82,7 +85,7 @@ impl BlackBox {
         let mut size = options.bytes;
         let mut advice = "raise --black-box-size".to_owned();
         if let Some(memory) = &options.memory {
-            let room = prepare_memory(memory, folder)?;
+            let room = prepare_memory(memory, folder, access)?;
             locks.push(lock_folder(memory)?);
             if room < size {
                 size = room;
@@ -94,6 +97,7 @@ impl BlackBox {
             memory: options.memory.clone(),
             size,
             advice_on_size: Some(advice),
+            min_free: options.saved.is_none().then_some(min_free),
             deaths: Deaths::default(),
             has_warned_of_ends: false,
             recent_deaths: RecentDeaths::default(),
@@ -142,10 +146,12 @@ impl BlackBox {
             let incident = Incident::now(Reason::Crash, "the previous recorder did not end regularly");
             crashes.extend(self.rename_current(folder, Incident { is_repetition, ..incident })?);
         }
-        // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, and the new crash bags.
+        // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, the new crash bags,
+        // and what the user wants.
+        let is_automatic = |bag: &Saved| bag.reason != Reason::Trigger && is_unchanged(&bag.path);
         let room = MAX_WAITING - crashes.len();
         while waiting.len() > room
-            && let Some(newest) = waiting.iter().rposition(|bag| is_unchanged(&bag.path))
+            && let Some(newest) = waiting.iter().rposition(is_automatic)
         {
             let bag = waiting.remove(newest);
             discard(&bag.path)?;
@@ -258,7 +264,6 @@ impl BlackBox {
         if requests.node_failed {
             self.reported.get_or_insert_with(Instant::now);
         }
-        // Stop files from expiring, so that the messages after a death do not displace those that led up to it.
         let has_incident = self.noticed().is_some();
         bag.closed.set_has_incident(has_incident);
         Ok(has_incident && (requests.stop || self.is_due(bag, Instant::now())))
@@ -318,7 +323,20 @@ impl BlackBox {
         saved.inspect_err(|error| on_event(Event::Warning(Error::NotSaved(error.to_string()).to_string())))
     }
 
+    /// Nothing removes requested bags. So they leave room for one more bag, or they would stop the black box.
+    fn check_room_for_request(&self, bag: &BagWriter) -> Result<()> {
+        let Some(min_free) = self.min_free else { return Ok(()) };
+        let (free, (_, _, bytes)) = (free_space(&self.folder)?, bag.totals());
+        if free < min_free.saturating_add(2 * bytes) {
+            return Err(Error::DiskFull { path: self.folder.clone(), free });
+        }
+        Ok(())
+    }
+
     fn link(&self, bag: &BagWriter, incident: Incident) -> Result<Job> {
+        if incident.reason == Reason::Trigger {
+            self.check_room_for_request(bag)?;
+        }
         // The last of the `MAX_WAITING` entries is reserved for an incident that is not a repetition.
         let waiting = self.waiting()?.len();
         if waiting + usize::from(incident.is_repetition) >= MAX_WAITING {
@@ -371,8 +389,8 @@ mod tests {
     #[test]
     fn a_cascade_of_deaths_waits_for_one_bag_although_the_black_box_is_full() {
         let folder = TempDir::on_disk();
-        let options = BlackBoxOptions { span: Duration::from_secs(10), bytes: 1 << 20, saved: 2, memory: None };
-        let mut black_box = BlackBox::open(&folder, &options, 0).expect("a black box");
+        let options = BlackBoxOptions { span: Duration::from_secs(10), bytes: 1 << 20, saved: Some(2), memory: None };
+        let mut black_box = BlackBox::open(&folder, &options, 0, Access::Owner).expect("a black box");
         let mut bag = BagWriter::create(&black_box.current(), Compression::None).expect("a bag");
         // Every aftermath fills this bag at once.
         bag.closed.retention = Some(Retention { files: usize::MAX, age: options.span, bytes: 0 });

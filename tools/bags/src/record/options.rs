@@ -79,8 +79,8 @@ pub struct BlackBoxOptions {
     pub span: Duration,
     /// The most bytes of one bag.
     pub bytes: u64,
-    /// How many saved bags are kept for each kind of incident.
-    pub saved: usize,
+    /// How many saved bags are kept for each kind of incident. `None`: three, and all that were requested.
+    pub saved: Option<usize>,
     /// A folder in a tmpfs for the bag that is being written. Then only saved bags are written to the disk.
     pub memory: Option<PathBuf>,
 }

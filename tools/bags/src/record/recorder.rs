@@ -50,7 +50,7 @@ fn describe_silent_topics(options: &RecordOptions, output: &Output) -> Option<St
 /// Opens the black box if `options` ask for one, and adjusts their limits to it.
 fn open_black_box(options: &mut RecordOptions, context: &Arc<Context>) -> Result<Option<BlackBox>> {
     let Some(wanted) = &mut options.black_box else { return Ok(None) };
-    let mut black_box = BlackBox::open(&options.folder, wanted, options.min_free)?;
+    let mut black_box = BlackBox::open(&options.folder, wanted, options.min_free, context.dir().access())?;
     // A node may die as soon as the caller has announced the recorder, and before the first round.
     black_box.watch_graph(context)?;
     wanted.bytes = black_box.size;
@@ -105,12 +105,17 @@ impl Recorder {
         let intake = Intake::new(&node, &options)?;
         let black_box = open_black_box(&mut options, &context)?;
         let folder = black_box.as_ref().map_or(options.folder.clone(), BlackBox::current);
+        let mut output = Output::create(&folder, &options)?;
+        // The messages in memory are not the bag that the user has asked for, so they stay as private as the domain.
+        if options.black_box.as_ref().is_some_and(|black_box| black_box.memory.is_some()) {
+            output.bag.file_options.access = Some(context.dir().access());
+        }
         let now = Instant::now();
         Ok(Recorder {
             control: Control::new(GuardCondition::new(&context), options.paused),
             discovery,
             intake,
-            output: Output::create(&folder, &options)?,
+            output,
             black_box,
             unseen: UnseenTopics::default(),
             split_events: None,

@@ -50,6 +50,8 @@ pub enum Event {
         /// What has happened, as in "because ...".
         reason: String,
     },
+    /// The black box has removed this saved bag, because it has newer ones of the same kind.
+    Removed(PathBuf),
     /// The recording is not what the user has asked for. The text says why, and what to do.
     Warning(String),
     /// The control services cannot be offered. Recording continues.

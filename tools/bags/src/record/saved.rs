@@ -4,12 +4,16 @@
 
 use super::cause::{REPETITION_PERIOD, SaveCause};
 use super::ownership::is_unchanged;
+use super::report::{Event, OnEvent};
 use crate::error::{Result, at};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 /// The suffix in the name of a repetition's bag.
 const AGAIN: &str = "_again";
+
+/// How many bags of a kind are kept by default, if the black box has saved them by itself.
+const DEFAULT_LIMIT: usize = 3;
 
 /// The form of the time in a name, and its length.
 const TIME_FORMAT: &str = "%Y-%m-%d_%H-%M-%S";
@@ -82,10 +86,14 @@ pub(super) fn next_name(saved: &[Saved], reason: Reason, is_repetition: bool, ti
 
 /// Removes bags until `limit` are left for each kind of incident, and one from a regular stop. A bag that the user
 /// has changed does not count, and stays.
-pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
+pub(super) fn remove_surplus(folder: &Path, limit: Option<usize>, on_event: OnEvent<'_>) -> Result<()> {
     let saved = list(folder)?;
     for reason in Reason::ALL {
-        let limit = if reason == Reason::Stop { 1 } else { limit.max(1) };
+        let limit = match reason {
+            Reason::Stop => 1,
+            Reason::Trigger => limit.unwrap_or(usize::MAX).max(1),
+            Reason::Crash | Reason::NodeDied => limit.unwrap_or(DEFAULT_LIMIT).max(1),
+        };
         let bags = saved.iter().filter(|bag| bag.reason == reason);
         if bags.clone().count() <= limit {
             continue;
@@ -95,6 +103,7 @@ pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
         while bags.len() > limit {
             let (bag, _) = bags.remove(least_needed(&bags));
             std::fs::remove_dir_all(&bag.path).map_err(at("remove", &bag.path))?;
+            on_event(Event::Removed(bag.path.clone()));
         }
     }
     Ok(())

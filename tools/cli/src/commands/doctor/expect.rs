@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 
 const DIAGNOSTICS_PERIOD: Duration = Duration::from_secs(1);
 
-/// The minimum time between two black-box saves, so that the bags of a recurring violation do not displace the first.
+/// The minimum time between two black-box saves, so that the bags of a recurring violation do not soon fill the disk.
 const MIN_SAVE_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(clap::Args)]

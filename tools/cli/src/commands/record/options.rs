@@ -470,9 +470,9 @@ struct BlackBox {
     /// The size limit of the black box, and of each saved bag
     #[arg(long, value_name = "SIZE", default_value = "1G", value_parser = size_of_black_box, requires = "black_box")]
     black_box_size: u64,
-    /// How many saved bags are kept for each of crashes, dead nodes and triggers
-    #[arg(long, value_name = "COUNT", default_value = "3", requires = "black_box")]
-    black_box_keep: NonZeroUsize,
+    /// How many saved bags are kept for each of crashes, dead nodes and triggers (default: 3, and all triggers)
+    #[arg(long, value_name = "COUNT", requires = "black_box")]
+    black_box_keep: Option<NonZeroUsize>,
     /// Keep `current` in this folder of a tmpfs, and write only saved bags to the disk. It still survives SIGKILL, but
     /// not a power cut
     #[arg(long, value_name = "FOLDER", requires = "black_box")]
@@ -483,7 +483,12 @@ impl BlackBox {
     fn options(&self) -> Option<BlackBoxOptions> {
         let span = self.black_box?;
         let memory = self.black_box_memory.clone();
-        Some(BlackBoxOptions { span, bytes: self.black_box_size, saved: self.black_box_keep.get(), memory })
+        Some(BlackBoxOptions {
+            span,
+            bytes: self.black_box_size,
+            saved: self.black_box_keep.map(NonZeroUsize::get),
+            memory,
+        })
     }
 }
 

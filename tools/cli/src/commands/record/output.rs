@@ -31,6 +31,7 @@ impl Reporter {
             Event::Saved { path, reason } => self.print(&format!("saved {} because {reason}", path.display())),
             _ if self.quiet => {}
             Event::Joined { topic, type_name } => self.print(&format!("records {topic} ({type_name})")),
+            Event::Removed(path) => self.print(&format!("removed {}", path.display())),
             Event::File(path) => self.print(&format!("writes to {}", path.display())),
             Event::Snapshot(path, messages) => {
                 self.print(&format!("wrote {} to {}", count(*messages as usize, "message"), path.display()));

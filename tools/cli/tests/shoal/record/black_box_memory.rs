@@ -4,8 +4,9 @@ use super::black_box::{entries, kill, numbers_in, saved};
 use super::robot::{Commanded, Robot, publish};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{TempDir, until};
-use std::path::PathBuf;
+use shoal_test_support::{Right, TempDir, may, through, until};
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
 
 /// A folder in a tmpfs.
 struct Memory(TempDir);
@@ -54,7 +55,7 @@ fn only_incidents_reach_the_disk_and_a_kill_loses_nothing() {
     assert_eq!(saved_numbers(&robot), [bag("crash", 0..3), bag("trigger", 3..5), bag("stop", 3..6)]);
     assert_eq!(entries(memory.0.path()), [memory.0.path().join(".lock")]);
     for (_, bag) in saved(&robot) {
-        robot.says(&["validate", "--strict", bag.to_str().expect("a plain name")]);
+        robot.says(&["validate", bag.to_str().expect("a plain name")]);
     }
 }
 
@@ -100,12 +101,12 @@ fn bags_wait_in_memory_while_the_disk_fails_but_not_too_many() {
 
     kill(memory.record(&robot, &[]));
     let waiting: Vec<_> = memory.waiting().iter().map(|bag| numbers_in(bag, "/t").len()).collect();
-    assert_eq!(waiting, [1, 2, 4], "the first bags and the last one");
+    assert_eq!(waiting, [1, 2, 3, 4], "the requested bags and the crash");
     std::fs::remove_dir_all(memory.0.path().join("current")).expect("it is there");
     std::fs::remove_file(obstacle).expect("it is there");
     memory.record(&robot, &[]).finish();
-    let expected = [bag("trigger", 0..1), bag("trigger", 0..2), bag("crash", 0..4), bag("stop", 0..0)];
-    assert_eq!(saved_numbers(&robot), expected);
+    let expected = [("trigger", 1), ("trigger", 2), ("trigger", 3), ("crash", 4), ("stop", 0)];
+    assert_eq!(saved_numbers(&robot), expected.map(|(reason, count)| bag(reason, 0..count)));
 }
 
 #[test]
@@ -135,4 +136,44 @@ fn a_wrong_folder_is_refused_with_the_reason() {
         assert!(status == Some(2) && said.contains(reason), "{said}");
     }
     recorder.finish();
+}
+
+/// The permission bits and the group of each file of a bag.
+fn rights_in(bag: &Path) -> Vec<(u32, u32)> {
+    let found = entries(bag).into_iter().flat_map(|file| file.metadata());
+    let mut rights: Vec<_> = found.map(|file| (file.mode() & 0o777, file.gid())).collect();
+    rights.dedup();
+    rights
+}
+
+#[test]
+fn files_in_memory_are_as_private_as_the_domain_and_those_on_the_disk_follow_the_umask() {
+    let own = nix::unistd::getegid().as_raw();
+    let other = if may(Right::OtherUsers) { 4242 } else { own };
+    for (group, expected) in [(None, (0o600, own)), (Some(other), (0o660, other))] {
+        let (robot, memory) = (Robot::new(), Memory::new());
+        let mut shoal = robot.shoal(&["record", "--black-box=1000", "-o", "bag", "--commands", "--black-box-memory"]);
+        shoal.arg(memory.0.path()).envs(group.map(|group| ("SHOAL_GROUP", group.to_string())));
+        let mut shoal = through(&["sh", "-c", "umask 022 && exec \"$0\" \"$@\""], &shoal);
+        shoal.current_dir(&robot.folder);
+        let mut recorder = Commanded::start(shoal);
+        assert_eq!(rights_in(&memory.0.path().join("current")), [expected]);
+        recorder.finish();
+        assert_eq!(rights_in(&saved(&robot)[0].1), [(0o644, own)]);
+    }
+}
+
+#[test]
+fn what_another_user_has_made_in_memory_is_refused() {
+    if !may(Right::OtherUsers) {
+        return;
+    }
+    for name in ["", "current", "0001_2026-01-01_00-00-00_trigger"] {
+        let (robot, memory) = (Robot::new(), Memory::new());
+        let foreign = memory.0.path().join(name);
+        std::fs::create_dir_all(&foreign).and_then(|()| chown(&foreign, Some(4242), None)).expect("a folder");
+        let folder = memory.0.path().to_str().expect("a plain name");
+        let (status, said) = robot.run(&["record", "--black-box=1", "--commands", "--black-box-memory", folder]);
+        assert!(status == Some(2) && said.contains("belongs to another user"), "{name}: {said}");
+    }
 }

@@ -3,6 +3,7 @@
 
 mod accounting;
 mod bag;
+mod belongings;
 mod black_box;
 mod black_box_memory;
 mod black_box_past;

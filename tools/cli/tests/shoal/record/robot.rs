@@ -226,6 +226,12 @@ impl Recording {
         self.signal(Signal::SIGTERM);
         assert_eq!(self.wait(), Some(0));
     }
+
+    /// Has it close the bag. Its status has to show that something is missing.
+    pub fn stop_with_losses(&mut self) {
+        self.signal(Signal::SIGTERM);
+        assert_eq!(self.wait(), Some(1));
+    }
 }
 
 /// A recorder that takes commands. Killed on drop.
@@ -242,8 +248,13 @@ impl Commanded {
     /// Returns when the recorder has obeyed.
     #[track_caller]
     pub fn ask(&mut self, command: &str) {
+        assert_eq!(self.answer_to(command), r#"{"outcome":"ready"}"#, "{command}");
+    }
+
+    /// The recorder's answer, which is empty if it has ended.
+    pub fn answer_to(&self, command: &str) -> String {
         self.0.tell(command);
-        assert_eq!(self.0.line().as_deref(), Some(r#"{"outcome":"ready"}"#), "{command}");
+        self.0.line().unwrap_or_default()
     }
 
     /// Has it write all messages so far to the disk.
@@ -255,6 +266,12 @@ impl Commanded {
     pub fn finish(&mut self) {
         self.0.close_input();
         assert!(self.0.wait().success());
+    }
+
+    /// Has it close the bag. Its status has to show that something is missing.
+    pub fn finish_with_losses(&mut self) {
+        self.0.close_input();
+        assert_eq!(self.0.wait().code(), Some(1));
     }
 }
 
