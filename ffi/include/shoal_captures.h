@@ -35,9 +35,9 @@ typedef struct shoal_recorder_s
 /// Returns NULL when an argument is wrong or the folder cannot be used.
 shoal_recorder_t * shoal_recorder_create(const char * folder, const char * const * arguments, size_t count);
 
-/// Writes the messages that are left, closes the bag, and logs a warning for each topic that lost messages or failed.
-/// Returns RMW_RET_ERROR when the recording or any flush has failed, or the recording has stopped for lack of space;
-/// the handle is freed then, too.
+/// Writes the messages that are left, closes the bag, and logs the recorder's warnings. Returns RMW_RET_ERROR when
+/// messages were lost, the recording or any flush has failed, or the recording has stopped for lack of space; the
+/// handle is freed then, too.
 rmw_ret_t shoal_recorder_destroy(shoal_recorder_t * recorder);
 
 /// Waits at most `budget` (NULL: for ever) until the disk has all messages sent before this call, except those
@@ -45,7 +45,7 @@ rmw_ret_t shoal_recorder_destroy(shoal_recorder_t * recorder);
 /// - that their publisher dropped before the recorder took them (see "--buffer");
 /// - of a topic that the recorder could not join or read.
 ///
-/// The outcome does not show these. shoal_recorder_destroy() warns of the last two kinds.
+/// The outcome does not show these. shoal_recorder_destroy() fails for the last two kinds.
 ///
 /// `outcome` is SHOAL_READY when the disk has it, and else SHOAL_TIMED_OUT or SHOAL_INTERRUPTED. The flush then goes
 /// on, and the next call on this recorder waits for it first. Returns RMW_RET_ERROR when the disk is full or fails, or

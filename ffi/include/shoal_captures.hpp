@@ -84,8 +84,8 @@ public:
   /// Closes the file and begins the next one.
   void split() { tell(shoal_recorder_split); }
 
-  /// Closes the bag as the destructor does, but throws when the recording has failed. Closing it again does nothing.
-  /// While another thread uses the recorder, it throws and the recording goes on.
+  /// Closes the bag as the destructor does, but throws when the recording has failed or has lost messages. Closing it
+  /// again does nothing. While another thread uses the recorder, it throws and the recording goes on.
   void close()
   {
     const std::lock_guard<detail::Turn> turn(turn_);

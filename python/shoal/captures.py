@@ -254,7 +254,7 @@ class Recorder(_Program):
         has ended. The timeout must cover a whole flush: each call needs one of its own, so polling does not work.
 
         A flush is ready also without the messages that a pause left out, that wait for a snapshot, that their publisher
-        dropped, or whose topic the recorder could not join or read. close() warns of the last two kinds."""
+        dropped, or whose topic the recorder could not join or read. close() fails for the last two kinds."""
         with self._alone():
             self._commands()
             end = _end_of(timeout)
@@ -300,8 +300,8 @@ class Recorder(_Program):
         return answer
 
     def close(self) -> None:
-        """Writes the messages that are left, and closes the bag. Raises Error if the recording or any flush has failed.
-        Gives a RuntimeWarning if topics lost messages, failed or had no publisher."""
+        """Writes the messages that are left, and closes the bag. Raises Error if messages were lost, or if the
+        recording or any flush has failed. Gives a RuntimeWarning if a topic had no publisher."""
         with self._alone():
             if self._process.stdin and not self._process.stdin.closed:
                 self._process.stdin.close()

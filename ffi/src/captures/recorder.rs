@@ -66,16 +66,16 @@ impl Recorder {
         }
     }
 
-    /// Closes the bag, and logs the recorder's warnings about lost messages and missing topics.
+    /// Closes the bag, and logs the recorder's warnings. A failure is logged too, because a destructor hides it.
     pub fn close(mut self) -> Result<()> {
-        match self.program.end()? {
-            Exit::Finished(warnings) => {
-                for warning in warnings.lines() {
-                    crate::log::warn(warning);
-                }
-            }
-            Exit::Killed(how) => return Err(format!("{how}, without closing the bag; run `shoal repair`")),
+        let closed = self.program.end().and_then(|exit| match exit {
+            Exit::Finished(warnings) => Ok(warnings),
+            Exit::Killed(how) => Err(format!("{how}, without closing the bag; run `shoal repair`")),
+        });
+        let (Ok(text) | Err(text)) = &closed;
+        for warning in text.lines() {
+            crate::log::warn(warning);
         }
-        Ok(())
+        closed.map(drop)
     }
 }

@@ -104,7 +104,7 @@ def captures_of_other_programs_are_checked_followed_and_repaired(t: Any) -> None
     run("writers.py", t.work)
     bags = sorted(glob.glob(os.path.join(t.work, "*", "*.mcap")))
     for file in bags:
-        found = json.loads(shoal.run("validate", "--json", "--strict", file))["files"][0]
+        found = json.loads(shoal.run("validate", "--json", file))["files"][0]
         t.equal((found["messages"], found["ending"], found["faults"]), (300, "closed", []), file)
         *messages, end = map(json.loads, shoal.run("tail", "--json", file).splitlines())
         t.equal((len(messages), end), (300, {"outcome": "end_of_stream"}), f"what tail finds in {file}")

@@ -85,7 +85,7 @@ def a_bag_is_marked_if_more_processes_end_than_can_wait_for_the_recorder(t: Tria
         t.fork(talker, number).result()
     recorder.process.send_signal(signal.SIGCONT)
     recorder.hear("messages of short-lived publishers are missing")
-    recorder.stop()
+    recorder.stop(status=1)
     printed = "".join(shoal.start("info", bag).communicate(timeout=PATIENCE))
     t.check("is incomplete: messages of short-lived publishers are missing" in printed, printed)
 

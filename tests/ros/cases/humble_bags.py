@@ -34,11 +34,12 @@ def write_bag(t: Trial, range_hash: str = "") -> str:
     return path
 
 
-def play(bag: str, **environment: str) -> str:
-    """What the player prints."""
+def play(bag: str, status: int = 0, **environment: str) -> str:
+    """What the player prints. It has to end with this status."""
     line, variables = shoal.command("play", bag, **environment)
-    return subprocess.run(line, env=variables, check=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True).stdout
+    done = subprocess.run(line, env=variables, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert done.returncode == status, f"the player ended with {done.returncode}: {done.stdout}"
+    return done.stdout
 
 
 def listener(me: Me) -> Any:
@@ -65,7 +66,9 @@ def the_player_warns_of_a_type_that_has_changed_since_humble(t: Trial) -> None:
     plugin_only()
     if os.environ["ROS_DISTRO"] == "humble":
         raise Skip("Humble has the old type")
-    for bag, warning in ((write_bag(t), "/range: the first message does not fit sensor_msgs/msg/Range"),
-                         (write_bag(t, OLD_RANGE_HASH), "only the installed type has the field `float32 variance`")):
-        printed = " ".join(play(bag).split())
+    for bag, status, warning in (
+        (write_bag(t), 1, "/range: the first message does not fit sensor_msgs/msg/Range"),
+        (write_bag(t, OLD_RANGE_HASH), 0, "only the installed type has the field `float32 variance`"),
+    ):
+        printed = " ".join(play(bag, status).split())
         t.check(warning in printed and "/numbers: " not in printed, f"the player printed: {printed}")

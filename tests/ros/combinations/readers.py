@@ -148,9 +148,13 @@ class Recorder(Reader):
         if self.takes_snapshots:
             self._command("snapshot")
         self.process.signal(signal.SIGINT)
-        if self.process.exit_code() != 0:
-            raise Fault(self.process.last_words())
+        status = self.process.exit_code()
         self.is_closed = True
+        if status not in (0, 1) or status != self._has_stored_a_loss():
+            raise Fault(f"the recorder's status is {status}: {self.process.last_words()}")
+
+    def _has_stored_a_loss(self) -> bool:
+        return bool(self.lost() or re.search(r"\bincomplete['\"]?: ", (self.bag / "metadata.yaml").read_text()))
 
     def _command(self, command: str) -> Any:
         self.process.write_line(command)

@@ -104,9 +104,9 @@ class Recorder:
         self.process.kill()
         self.process.communicate()
 
-    def stop(self) -> None:
-        """Has it close the bag."""
+    def stop(self, status: int = 0) -> None:
+        """Has it close the bag. It has to end with this status."""
         self.process.terminate()
         _, said = self.process.communicate()
         print(said, flush=True)
-        assert self.process.returncode == 0, f"the recorder ended with {self.process.returncode}"
+        assert self.process.returncode == status, f"the recorder ended with {self.process.returncode}"

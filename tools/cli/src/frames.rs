@@ -9,7 +9,7 @@
 //! - `o`: the end of an answer: the name of an outcome
 //! - `e`: the end of an answer: the text of an error
 //! - `c`: the last frame after success: warnings, one per line
-//! - `f`: the last frame after a failure: the reason
+//! - `f`: the last frame after a failure: the reason, and then the warnings
 //!
 //! Output that ends without `c` or `f` means that the process was killed. The exit status cannot show that, because a
 //! program that ignores SIGCHLD gets no status. Version 1, which the released plugin asks for, has no last frame.
@@ -45,10 +45,10 @@ pub fn warn(text: &str) {
 
 /// Writes the last frame. A client that has gone is ignored.
 pub fn finish(result: std::result::Result<(), String>) {
-    let (kind, text) = match result {
-        Ok(()) => (b'c', WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).join("\n")),
-        Err(reason) => (b'f', reason),
-    };
+    let kind = if result.is_ok() { b'c' } else { b'f' };
+    let mut lines = Vec::from_iter(result.err());
+    lines.append(&mut WARNINGS.lock().unwrap_or_else(PoisonError::into_inner));
+    let text = lines.join("\n");
     let mut out = stdout().lock();
     let _ = frame(&mut out, kind, &[text.as_bytes()]).and_then(|()| out.flush());
 }

@@ -19,6 +19,9 @@ pub enum Problem {
     Capture(#[from] shoal_bags::Error),
     #[error(transparent)]
     Play(#[from] shoal_bags::PlayError),
+    /// `record` has already reported what is missing, and has closed the bag.
+    #[error("not all messages were recorded")]
+    NotAllRecorded,
     /// `play` has already reported which messages are missing.
     #[error("not all of the bag was played")]
     NotAllPlayed,
@@ -50,6 +53,9 @@ pub enum Problem {
     /// `tail` has read a file whose recorder is gone.
     #[error("{} was not closed by its recorder, or is a short copy; {count} can be read", path.display())]
     NotClosed { path: std::path::PathBuf, count: String },
+    /// `tail` has already reported the reasons.
+    #[error("{0} could not be decoded")]
+    NotAllDecoded(String),
     /// `validate` has found faults, and has printed them already.
     #[error("{0} not whole")]
     NotWhole(String),
@@ -92,11 +98,13 @@ impl Problem {
             | Problem::DoNotArrive
             | Problem::BagsDiffer
             | Problem::DiskFull { .. }
+            | Problem::NotAllRecorded
             | Problem::NotAllPlayed
             | Problem::RunFailed
             | Problem::NotAllDelivered
             | Problem::NothingPlayed
             | Problem::NotClosed { .. }
+            | Problem::NotAllDecoded(_)
             | Problem::NotWhole(_)
             | Problem::TimedOut(_) => ExitCode::from(1),
             _ => ExitCode::from(2),

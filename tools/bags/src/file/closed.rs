@@ -20,8 +20,8 @@ pub(crate) struct ClosedFiles {
     pub(crate) protected_from: Option<usize>,
     /// The first incident that has not been saved yet.
     incident: Option<Moment>,
-    /// The byte limit has removed a file that the other limits would have kept.
-    pub(crate) was_cut_short: bool,
+    /// The `closed_at` of the last file that the byte limit has removed, and the other limits would have kept.
+    cut_at: Option<Duration>,
 }
 
 /// A moment of the recording.
@@ -84,6 +84,11 @@ impl ClosedFiles {
         self.incident.map_or(self.recorded, |incident| incident.recorded).saturating_sub(closed_at)
     }
 
+    /// Whether the bag lacks a file only because of the byte limit.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        self.cut_at.zip(self.retention).is_some_and(|(closed_at, limits)| self.age(closed_at) <= limits.age)
+    }
+
     /// Takes the oldest files beyond the limits out of the list.
     pub(super) fn take_surplus(&mut self) -> Vec<Closed> {
         let Some(limits) = self.retention else { return Vec::new() };
@@ -96,7 +101,7 @@ impl ClosedFiles {
                 if bytes <= limits.bytes || self.files.len() == 1 {
                     break;
                 }
-                self.was_cut_short = true;
+                self.cut_at = Some(oldest.closed_at);
             }
             bytes -= oldest.written.bytes;
             surplus.extend(self.files.pop_front());

@@ -210,7 +210,7 @@ pub struct Files {
     pub missing: Vec<PathBuf>,
     /// Recordings in the bag's folder that `metadata.yaml` does not list.
     pub unlisted: Vec<PathBuf>,
-    /// Whether the file numbers have a gap, or a repair has marked `metadata.yaml`. The files may all be intact.
+    /// Whether the file numbers have a gap, or the recorder or a repair has stored a loss. The files may all be intact.
     pub is_incomplete: bool,
     listing: Arc<Listing>,
 }
@@ -235,11 +235,10 @@ impl Files {
 /// The folder or its `metadata.yaml` cannot be read, or the folder contains no recording.
 pub fn files(bag: &Path) -> Result<Files> {
     let bag = Bag::find(bag)?;
-    let has_repair_mark = bag.metadata.as_ref().is_some_and(custom_data::has_repair_mark);
     Ok(Files {
         present: bag.present(),
         missing: bag.missing(),
-        is_incomplete: has_repair_mark || !bag.breaks_in_numbering().is_empty(),
+        is_incomplete: custom_data::has_losses(bag.custom_data()) || !bag.breaks_in_numbering().is_empty(),
         unlisted: bag.unlisted,
         listing: bag.listing,
     })

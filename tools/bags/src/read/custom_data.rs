@@ -4,7 +4,6 @@
 //! `metadata.yaml` has the entries for the whole recording. Each file has those up to its own end.
 
 use super::embedded::Embedded;
-use super::metadata::Metadata;
 use super::numbered::{leading_entry, recording_of};
 use crate::record::losses::Losses;
 use crate::record::report::INCOMPLETE;
@@ -16,13 +15,6 @@ pub(crate) const KEY: &str = "custom_data";
 
 /// The metadata record with which a repair marks a file that had corrupted bytes, or was a truncated copy.
 pub(crate) const REPAIR_RECORD: &str = "shoal repair";
-
-// The reasons that a repair adds to the `incomplete` entry. The first three follow the name of a file. Existing bags
-// are recognized by these texts, so they must never change.
-pub(crate) const WAS_MISSING: &str = "was missing at a repair";
-pub(crate) const WAS_TRUNCATED: &str = "had lost its end";
-pub(crate) const WAS_CORRUPTED: &str = "had corrupted bytes";
-pub(crate) const HAD_FEWER_MESSAGES: &str = "the files had fewer messages than metadata.yaml listed";
 
 /// The `custom_data` in these files. Within a recording, counts are running totals. Different recordings are summed.
 pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node {
@@ -44,10 +36,9 @@ pub(crate) fn repair_mark(file: &Path) -> Option<String> {
     leading_entry(file, REPAIR_RECORD, INCOMPLETE)
 }
 
-/// Whether a repair has marked this `metadata.yaml` as incomplete.
-pub(super) fn has_repair_mark(metadata: &Metadata) -> bool {
-    let stored = metadata.at(KEY).at(INCOMPLETE).text();
-    [WAS_MISSING, WAS_TRUNCATED, WAS_CORRUPTED, HAD_FEWER_MESSAGES].iter().any(|reason| stored.contains(reason))
+/// Whether these entries show that the bag lacks messages.
+pub(super) fn has_losses(data: &Node) -> bool {
+    !Losses::of_custom_data(data).is_empty() || !data.at(INCOMPLETE).text().is_empty()
 }
 
 /// Adds the reasons with which repairs have marked these files.

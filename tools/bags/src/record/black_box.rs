@@ -50,6 +50,8 @@ pub(super) struct BlackBox {
     reported: Option<Instant>,
     /// When the last bag was saved for dead nodes.
     saved_for_deaths: Option<Instant>,
+    /// A bag could not be saved, or was given up before it reached the disk.
+    pub(super) has_missed_a_bag: bool,
     /// Events that have not been reported yet.
     events: Vec<Event>,
     archive: Archive,
@@ -105,6 +107,7 @@ impl BlackBox {
             hangs: Hangs::default(),
             reported: None,
             saved_for_deaths: None,
+            has_missed_a_bag: false,
             events: Vec::new(),
             archive: Archive::start(folder, options.saved, min_free)?,
             _locks: locks,
@@ -155,6 +158,7 @@ impl BlackBox {
         {
             let bag = waiting.remove(newest);
             discard(&bag.path)?;
+            self.has_missed_a_bag = true;
             let text = format!("{} is given up, because too many bags wait for the disk", bag.path.display());
             self.events.push(Event::Warning(text));
         }
@@ -219,7 +223,7 @@ impl BlackBox {
     fn report(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
         self.events.drain(..).for_each(&mut *on_event);
         self.archive.report(on_event);
-        if let Some(advice) = self.advice_on_size.take_if(|_| bag.closed.was_cut_short) {
+        if let Some(advice) = self.advice_on_size.take_if(|_| bag.closed.is_cut_short()) {
             on_event(Event::Warning(format!(
                 "the black box has fewer seconds than --black-box asks for; {advice}, or add --compression lz4"
             )));
@@ -315,11 +319,12 @@ impl BlackBox {
         self.save(bag, Incident::now(Reason::Trigger, "it was requested"), on_event)
     }
 
-    fn save(&self, bag: &BagWriter, incident: Incident, on_event: OnEvent<'_>) -> Result<()> {
+    fn save(&mut self, bag: &BagWriter, incident: Incident, on_event: OnEvent<'_>) -> Result<()> {
         let saved = self.link(bag, incident).and_then(|job| {
             on_event(Event::Saved { path: job.bag.clone(), reason: job.reason.clone() });
             self.archive.add(job)
         });
+        self.has_missed_a_bag |= saved.is_err();
         saved.inspect_err(|error| on_event(Event::Warning(Error::NotSaved(error.to_string()).to_string())))
     }
 

@@ -230,13 +230,10 @@ impl Discovery {
     }
 
     /// Makes a black box forget the misses that occurred before its oldest file. `files` has the numbers of its files.
-    /// Returns whether the result of [`missed`](Self::missed) has changed.
-    pub(super) fn expire_misses(&mut self, files: &Range<usize>) -> bool {
-        let before = self.missed();
+    pub(super) fn expire_misses(&mut self, files: &Range<usize>) {
         if self.span.is_some() {
             self.misses.update(self.first_messages.misses(), files);
         }
-        self.missed() != before
     }
 
     /// The topics that have had no running publisher for the whole span of a black box.

@@ -19,6 +19,10 @@ pub struct Losses {
 }
 
 impl Losses {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.dropped.is_empty() && self.failed.is_empty()
+    }
+
     pub(super) fn custom_data(&self) -> impl Iterator<Item = (String, String)> + '_ {
         let dropped = self.dropped.iter().map(|(topic, count)| (format!("{DROPPED}{topic}"), count.to_string()));
         dropped.chain(self.failed.iter().map(|(topic, reason)| (format!("{FAILED}{topic}"), reason.clone())))

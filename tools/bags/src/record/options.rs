@@ -41,6 +41,8 @@ pub struct RecordOptions {
     pub snapshots: Option<Snapshots>,
     /// Keep only the last seconds, in a bag that is complete at every moment. A snapshot saves that bag.
     pub black_box: Option<BlackBoxOptions>,
+    /// The user has set the size of the snapshots or of the black box. What exceeds that size then counts as no loss.
+    pub is_size_chosen: bool,
     /// No node counts or matches the recorder's subscriptions, and no bridge carries a topic for them.
     pub is_passive: bool,
     /// The full names of the topics to which [`is_passive`](Self::is_passive) does not apply.
@@ -120,6 +122,7 @@ impl RecordOptions {
             paused: false,
             snapshots: None,
             black_box: None,
+            is_size_chosen: false,
             is_passive: false,
             active_topics: BTreeSet::new(),
             uses_sim_time: false,

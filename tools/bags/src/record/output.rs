@@ -69,6 +69,8 @@ pub(super) struct Output {
     pub(super) snapshots: Option<SnapshotBuffer>,
     /// The number of the last file that repeats messages of the previous snapshot, or 0.
     overlapping_file: usize,
+    /// The size limit has taken seconds from a snapshot that was written.
+    has_short_snapshot: bool,
     /// The episode of the pending messages.
     episode: u64,
 }
@@ -103,6 +105,7 @@ impl Output {
             newest_message: None,
             snapshots: options.snapshots.map(|limits| SnapshotBuffer::new(limits, options.uses_sim_time)),
             overlapping_file: 0,
+            has_short_snapshot: false,
             episode: 0,
         })
     }
@@ -239,7 +242,13 @@ impl Output {
         if self.snapshots.as_mut().is_some_and(SnapshotBuffer::mark_written) {
             self.overlapping_file = self.bag.files_begun();
         }
+        self.has_short_snapshot |= self.snapshots.as_ref().is_some_and(SnapshotBuffer::is_cut_short);
         Ok(())
+    }
+
+    /// Whether the size limit has made a snapshot or the black box shorter than the user has asked for.
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.has_short_snapshot || self.bag.closed.is_cut_short()
     }
 
     /// Whether the bag has two snapshots with the same messages.

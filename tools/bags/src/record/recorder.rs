@@ -44,7 +44,7 @@ const MAX_NAME_LENGTH: usize = 247;
 /// A sentence about the topics that have sent nothing to a passive recorder.
 fn describe_silent_topics(options: &RecordOptions, output: &Output) -> Option<String> {
     let silent = output.bag.topics_without_messages().filter(|name| options.is_passive_for(name));
-    describe_silent(silent, output.bag.closed.was_cut_short)
+    describe_silent(silent, output.bag.closed.is_cut_short())
 }
 
 /// Opens the black box if `options` ask for one, and adjusts their limits to it.
@@ -53,6 +53,7 @@ fn open_black_box(options: &mut RecordOptions, context: &Arc<Context>) -> Result
     let mut black_box = BlackBox::open(&options.folder, wanted, options.min_free, context.dir().access())?;
     // A node may die as soon as the caller has announced the recorder, and before the first round.
     black_box.watch_graph(context)?;
+    options.is_size_chosen &= wanted.bytes == black_box.size;
     wanted.bytes = black_box.size;
     // A black box in a tmpfs has checked its room there already, and checks the disk before each copy.
     if wanted.memory.is_some() {
@@ -78,6 +79,10 @@ pub struct Recorder {
     clock_resets: u64,
     /// The domain's files were removed, so nodes that start now cannot find the recorder. The bag is marked as such.
     is_cut_off: bool,
+    /// Why the bag lacks messages that the recorder could not count, as the bag lists it.
+    uncounted: Vec<String>,
+    /// A bag that the black box has saved lacks messages.
+    has_saved_losses: bool,
     start: Instant,
     last_report: Instant,
     // Dropped last, because the subscriptions belong to the node and its context.
@@ -123,6 +128,8 @@ impl Recorder {
             last_loss_count: now,
             clock_resets: 0,
             is_cut_off: false,
+            uncounted: Vec::new(),
+            has_saved_losses: false,
             start: now,
             last_report: now,
             options,
@@ -147,6 +154,8 @@ impl Recorder {
         let counted = self.count_losses(on_event).and(self.check_domain());
         let notes = self.notes();
         let closed = self.close_files(on_event);
+        let has_missed_a_bag = self.black_box.as_ref().is_some_and(|black_box| black_box.has_missed_a_bag);
+        let is_complete = !self.has_losses() && !self.has_saved_losses && !has_missed_a_bag;
         let removal = self.error_of_removed_files();
         let mut closed = closed.and(self.output.disk.finish()).and(counted);
         let mut folder = self.output.bag.folder.clone();
@@ -162,7 +171,21 @@ impl Recorder {
             end = closed.err().or(removal).map_or(end, End::Failed);
         }
         let (files, messages, bytes) = self.output.bag.totals();
-        Report { folder, end, files, messages, bytes, losses: self.losses, missing: self.discovery.missing(), notes }
+        let missing = self.discovery.missing();
+        Report { folder, end, is_complete, files, messages, bytes, losses: self.losses, missing, notes }
+    }
+
+    fn has_losses(&self) -> bool {
+        !self.losses.is_empty() || !self.uncounted.is_empty()
+    }
+
+    /// Why the bag now lacks messages that the recorder could not count.
+    fn uncounted_losses(&self) -> Vec<String> {
+        let is_short = self.output.is_cut_short() && !self.options.is_size_chosen;
+        let mut reasons: Vec<_> = self.discovery.missed().map(str::to_owned).into_iter().collect();
+        reasons.extend(self.is_cut_off.then(|| Error::CutOff.to_string()));
+        reasons.extend(is_short.then(|| "it has fewer seconds than were asked for, because of its size limit".into()));
+        reasons
     }
 
     fn close_files(&mut self, on_event: OnEvent<'_>) -> Result<()> {
@@ -301,7 +324,6 @@ impl Recorder {
     }
 
     fn scan_graph(&mut self, on_event: OnEvent<'_>) -> Result<()> {
-        let missed_before = self.discovery.missed();
         self.discovery.scan(&self.node, |found| self.intake.join(found, &mut self.output, on_event))?;
         // Drop the topics that have lost their publishers, and have nothing left in the bag. That is safe only now: a
         // publisher that the scan missed has no message in the bag yet, and the next scan subscribes to it again.
@@ -312,7 +334,7 @@ impl Recorder {
         }
         self.discovery.forget(&unused);
         let have_offers_changed = std::mem::take(&mut self.discovery.offers.have_changed);
-        if have_offers_changed || self.discovery.missed() != missed_before {
+        if have_offers_changed || self.uncounted_losses() != self.uncounted {
             self.store_custom_data()?;
         }
         if let Some(black_box) = &mut self.black_box {
@@ -365,6 +387,10 @@ impl Recorder {
         if let Some(note) = describe_silent_topics(&self.options, &self.output) {
             on_event(Event::Warning(note));
         }
+        // Beginning a file may have removed others.
+        self.count_losses(on_event)?;
+        self.has_saved_losses |= self.has_losses();
+        let Some(black_box) = &mut self.black_box else { return Ok(()) };
         if is_due {
             black_box.save_for_dead_nodes(&mut self.output.bag, on_event);
         }
@@ -437,8 +463,8 @@ impl Recorder {
         self.last_loss_count = Instant::now();
         let losses = self.intake.losses(&self.output);
         let resets = self.intake.clock.episode();
-        let has_expired = self.discovery.expire_misses(&self.output.files());
-        if losses == self.losses && resets == self.clock_resets && !has_expired {
+        self.discovery.expire_misses(&self.output.files());
+        if losses == self.losses && resets == self.clock_resets && self.uncounted_losses() == self.uncounted {
             return Ok(());
         }
         for topic in losses.dropped.keys().filter(|topic| !self.losses.dropped.contains_key(*topic)) {
@@ -464,8 +490,10 @@ impl Recorder {
         entries.extend(self.losses.custom_data());
         entries.extend(self.discovery.offers.custom_data.clone());
         entries.extend((self.clock_resets > 0).then(|| (CLOCK_RESETS.into(), self.clock_resets.to_string())));
-        entries.extend(self.discovery.missed().map(|reason| (INCOMPLETE.into(), reason.into())));
-        entries.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
+        self.uncounted = self.uncounted_losses();
+        if !self.uncounted.is_empty() {
+            entries.insert(INCOMPLETE.into(), self.uncounted.join("; "));
+        }
         if self.output.has_overlap() {
             entries.insert(SNAPSHOTS_OVERLAP.into(), "true".into());
         }

@@ -92,6 +92,8 @@ pub struct Report {
     pub folder: PathBuf,
     /// Why the recording ended.
     pub end: End,
+    /// No message was lost up to the end. For a black box, this covers each bag that it had to save.
+    pub is_complete: bool,
     /// The number of files in the bag.
     pub files: usize,
     /// The number of messages in all files.

@@ -12,7 +12,6 @@ use crate::check::{summarize, validate};
 use crate::error::{Error, Result, at};
 use crate::file::format::{self, Storage};
 use crate::read::bag::{Bag, is_empty};
-use crate::read::custom_data::{HAD_FEWER_MESSAGES, WAS_MISSING};
 use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, Metadata, folder_of};
 use crate::read::numbered::{State, is_own, state_of};
@@ -229,7 +228,7 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut found = Vec::new();
     for file in bag.missing() {
-        found.push(format!("{} {WAS_MISSING}", name(&file)));
+        found.push(format!("{} was missing at a repair", name(&file)));
     }
     for file in files.iter().filter(|file| file.fault_count > 0) {
         found.push(description::corrupted(&file.path));
@@ -250,7 +249,7 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
         }
     }
     if bag.listing.counts.shortfall_of(files.iter(), bag.files().count()).is_some() {
-        found.push(HAD_FEWER_MESSAGES.into());
+        found.push("the files had fewer messages than metadata.yaml listed".into());
     }
     if !found.is_empty() {
         found.push("if you copy a file again, also copy or delete metadata.yaml".into());

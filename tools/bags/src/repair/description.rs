@@ -8,7 +8,7 @@ use crate::file::edits::{with_checksum, write_metadata};
 use crate::file::fs::FileOptions;
 use crate::file::index::span;
 use crate::read::bag::Bag;
-use crate::read::custom_data::{self, WAS_CORRUPTED, WAS_TRUNCATED};
+use crate::read::custom_data;
 use crate::read::listing::Listing;
 use crate::read::metadata::{self, Metadata, TOP, folder_of};
 use crate::topic::profile;
@@ -60,12 +60,12 @@ pub(super) fn write(path: &Path, text: &str) -> Result<Option<PathBuf>> {
 /// The text with which a file with corrupted bytes is marked as incomplete.
 pub(super) fn corrupted(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    format!("{name} {WAS_CORRUPTED}, so messages may be missing or altered")
+    format!("{name} had corrupted bytes, so messages may be missing or altered")
 }
 
 /// The same for a file that was cut after its recorder had written it.
 pub(super) fn lost_end(path: &Path) -> String {
-    format!("{} {WAS_TRUNCATED}", path.file_name().unwrap_or_default().to_string_lossy())
+    format!("{} had lost its end", path.file_name().unwrap_or_default().to_string_lossy())
 }
 
 fn set_totals(node: &mut Node, times: Option<(u64, u64)>, messages: u64) {

@@ -78,7 +78,8 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     }
     let mut last_printed = Instant::now();
     let mut unseen_topics = options.topic.clone();
-    let mut printer = MessagePrinter { options, decoders: Decoders::default(), errors: HashMap::new(), decoded: 0 };
+    let mut printer =
+        MessagePrinter { options, decoders: Decoders::default(), errors: HashMap::new(), decoded: 0, undecodable: 0 };
     loop {
         let time_left = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
         let next = reader.next(time_left)?;
@@ -116,6 +117,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             _ if printer.decoded == 0 && !printer.errors.is_empty() => {
                 Err(Problem::Usage("no message could be decoded, for the reasons above".into()))
             }
+            _ if printer.undecodable > 0 => Err(Problem::NotAllDecoded(count(printer.undecodable, "message"))),
             _ => Ok(()),
         };
     }
@@ -183,6 +185,8 @@ struct MessagePrinter<'a> {
     /// The last reason why a message of each topic could not be decoded. A reason that repeats is reported once.
     errors: HashMap<String, String>,
     decoded: u64,
+    /// How many messages have no definition, or do not fit it. A message that only lacks a field does not count.
+    undecodable: usize,
 }
 
 impl MessagePrinter<'_> {
@@ -204,11 +208,12 @@ impl MessagePrinter<'_> {
     fn fields(&mut self, message: &Message<'static>) -> Option<String> {
         let decoder = self.decoders.get(&message.channel).map_err(ToString::to_string);
         let fields =
-            decoder.and_then(|decoder| self.options.contents.render(decoder, &message.data, self.options.json));
+            decoder.clone().and_then(|decoder| self.options.contents.render(decoder, &message.data, self.options.json));
         if fields.is_ok() {
             self.decoded += 1;
         }
         if let Err(reason) = &fields {
+            self.undecodable += usize::from(!decoder.is_ok_and(|decoder| decoder.decode(&message.data).is_ok()));
             let topic = &message.channel.topic;
             if self.errors.insert(topic.clone(), reason.clone()).as_ref() != Some(reason) {
                 eprintln!("{}", plain(&format!("{topic}: {reason}")));

@@ -11,9 +11,9 @@ use std::path::PathBuf;
 pub struct Options {
     /// The folder of a bag or a journal, or one file
     file: PathBuf,
-    /// Fail also if only the end of a file is missing, the file numbers have a gap, or a repair has left its mark
-    #[arg(long)]
-    strict: bool,
+    /// Has no effect: this is the default
+    #[arg(long = "strict", hide = true)]
+    _strict: bool,
     /// Print a line of JSON
     #[arg(long)]
     json: bool,
@@ -61,14 +61,9 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     if let Some(error) = errors.into_iter().next() {
         return Err(error);
     }
-    let is_wrong = |contents: &&Contents| {
-        let is_incomplete = !contents.is_whole() || contents.repair_mark.is_some();
-        contents.fault_count > 0 || bag.short_copy(contents).is_some() || (options.strict && is_incomplete)
-    };
+    let is_wrong = |contents: &&Contents| !contents.is_whole() || contents.repair_mark.is_some();
     match found.iter().filter(is_wrong).count() + missing.len() {
-        0 if shortfall.is_some() || (options.strict && bag.is_incomplete) => {
-            Err(Problem::NotWhole("the bag is".into()))
-        }
+        0 if shortfall.is_some() || bag.is_incomplete => Err(Problem::NotWhole("the bag is".into())),
         0 => Ok(()),
         wrong => Err(Problem::NotWhole(count(wrong, "file"))),
     }

@@ -63,6 +63,7 @@ pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches
         writeln!(stdout(), "{}", plain_json(&output::as_json(&report)))?;
     }
     match report.end {
+        End::Stopped if !report.is_complete => Err(Problem::NotAllRecorded),
         End::Stopped if options.say_closed => Ok(writeln!(stderr(), "closed")?),
         End::Stopped => Ok(()),
         End::DiskFull(free) => Err(Problem::DiskFull { folder: report.folder, free }),

@@ -14,6 +14,9 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The default of `--snapshot-size` and `--black-box-size`.
+const DEFAULT_SIZE: u64 = 1 << 30;
+
 /// The default of `--max-cache-size` in rosbag2.
 const DEFAULT_CACHE_BYTES: u64 = 100 << 20;
 
@@ -40,8 +43,8 @@ pub struct Options {
     /// with --black-box 0.04)
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     flush_interval: Option<Duration>,
-    /// Stop when the disk has less space left
-    #[arg(long, value_name = "SIZE", default_value = "256M", value_parser = bytes)]
+    /// Stop when the disk has less space left; 0: when it is full
+    #[arg(long, value_name = "SIZE", default_value = "256M", value_parser = size_limit)]
     min_free: u64,
     /// Shared memory that each publisher may use to buffer messages while the disk is slow, judged by the sizes of its
     /// recent messages, but 16 to 65,536 messages (default: 256M)
@@ -54,9 +57,9 @@ pub struct Options {
     /// from the newest message, and may be longer by one --flush-interval and by a stall of the recorder
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     snapshot: Option<Duration>,
-    /// Memory for --snapshot. Beyond that, the oldest messages are dropped a chunk at a time
-    #[arg(long, value_name = "SIZE", default_value = "1G", value_parser = bytes, requires = "snapshot")]
-    snapshot_size: u64,
+    /// Memory for --snapshot. Beyond that, the oldest messages are dropped a chunk at a time (default: 1G)
+    #[arg(long, value_name = "SIZE", value_parser = bytes, requires = "snapshot")]
+    snapshot_size: Option<u64>,
     /// As --snapshot, bounded by --max-cache-size and --max-cache-duration
     #[arg(long, conflicts_with = "snapshot")]
     snapshot_mode: bool,
@@ -193,6 +196,7 @@ impl Options {
             name => name.clone(),
         };
         let node_name = self.node_name.clone().unwrap_or_else(|| default_node.into());
+        let cache_size = self.max_cache_size.filter(|_| self.snapshot_mode);
         Ok(RecordOptions {
             compression: self.storage.compression()?,
             max_size: self.max_size.filter(|size| *size > 0),
@@ -204,6 +208,7 @@ impl Options {
             paused: self.start_paused,
             snapshots: self.snapshots()?,
             black_box,
+            is_size_chosen: self.snapshot_size.or(cache_size).or(self.black_box.black_box_size).is_some(),
             is_passive: self.passive,
             uses_sim_time: self.use_sim_time || self.lock_step,
             ends_with_lock_step: self.lock_step,
@@ -247,7 +252,7 @@ impl Options {
                     "messages wait in their publishers' memory; --buffer bounds that",
                 );
             }
-            return Ok(self.snapshot.map(|span| Snapshots { span, bytes: self.snapshot_size }));
+            return Ok(self.snapshot.map(|span| Snapshots { span, bytes: self.snapshot_size.unwrap_or(DEFAULT_SIZE) }));
         }
         let span = self.max_cache_duration.filter(|time| !time.is_zero());
         match (self.max_cache_size.unwrap_or(DEFAULT_CACHE_BYTES), span) {
@@ -467,9 +472,9 @@ struct BlackBox {
         conflicts_with_all = ["snapshot", "snapshot_mode", "max_size", "max_duration", "max_bag_files"]
     )]
     black_box: Option<Duration>,
-    /// The size limit of the black box, and of each saved bag
-    #[arg(long, value_name = "SIZE", default_value = "1G", value_parser = size_of_black_box, requires = "black_box")]
-    black_box_size: u64,
+    /// The size limit of the black box, and of each saved bag (default: 1G)
+    #[arg(long, value_name = "SIZE", value_parser = size_of_black_box, requires = "black_box")]
+    black_box_size: Option<u64>,
     /// How many saved bags are kept for each of crashes, dead nodes and triggers (default: 3, and all triggers)
     #[arg(long, value_name = "COUNT", requires = "black_box")]
     black_box_keep: Option<NonZeroUsize>,
@@ -485,7 +490,7 @@ impl BlackBox {
         let memory = self.black_box_memory.clone();
         Some(BlackBoxOptions {
             span,
-            bytes: self.black_box_size,
+            bytes: self.black_box_size.unwrap_or(DEFAULT_SIZE),
             saved: self.black_box_keep.map(NonZeroUsize::get),
             memory,
         })

@@ -102,6 +102,7 @@ pub fn as_json(report: &Report) -> Value {
             End::DiskFull(_) => "disk_full",
             End::Failed(_) => "failed",
         },
+        "complete": report.is_complete && matches!(report.end, End::Stopped),
         "files": report.files,
         "messages": report.messages,
         "bytes": report.bytes,

@@ -118,7 +118,7 @@ fn losses_are_in_the_answers_the_summary_and_the_bag() {
     let while_running = json_of(robot.says(&["info", "--json", "bag"]).lines().next().expect("a line"));
     recorder.0.close_input();
     let summary = json_of(&recorder.0.line().expect("a summary"));
-    recorder.finish();
+    recorder.finish_with_losses();
     let lost = 100 - numbers(&files(&robot.bag())[0], "/camera").len();
     for found in [answer, while_running, summary] {
         assert_eq!(found["dropped"], json!({"/camera": lost}), "{found}");
@@ -148,7 +148,7 @@ fn the_buffer_holds_from_the_first_message() {
     send(0);
     recorder.ask("join");
     while_stopped(&mut recorder, || (1..100).for_each(send));
-    recorder.finish();
+    recorder.finish_with_losses();
     assert_eq!(numbers(&files(&robot.bag())[0], "/camera"), [0].into_iter().chain(84..100).collect::<Vec<_>>());
 }
 
@@ -165,7 +165,7 @@ fn messages_that_expire_before_the_recorder_takes_them_count_as_lost() {
         let sent = Instant::now();
         until("the end of the lifespan", || sent.elapsed() > lifespan);
     });
-    recorder.finish();
+    recorder.finish_with_losses();
     assert_eq!(json_of(&robot.says(&["info", "--json", "bag"]))["dropped"], json!({"/t": 5, "/new": 3}));
     assert!(robot.says(&["info", "bag"]).lines().any(|line| line.starts_with("/t") && line.ends_with('5')));
 }
@@ -379,6 +379,7 @@ fn the_player_reports_the_losses_of_selected_topics_that_have_no_message() {
     let mut recorder = robot.record_on_command(&["/t", "--custom-data", "dropped /a=3", "not recorded /b=no room"]);
     publish(&publisher, 0..1);
     recorder.finish();
+    drop(publisher);
     let dropped = "the bag lacks messages of /a: the recorder has lost 3\n";
     let failed = "the bag lacks messages of /b: no room\n";
     assert_eq!(robot.says(&["play", "bag", "-q"]), [dropped, failed].concat());

@@ -86,7 +86,7 @@ fn restarting_nodes_leave_nothing_once_the_span_has_passed() {
     publish(&scene.robot.publisher("/past/run_3", Qos::default()), 40..50);
     let bag = scene.save();
     assert_eq!(numbers_in(&bag, "/past/run_3"), (40..50).collect::<Vec<_>>());
-    scene.robot.says(&["validate", "--strict", bag.to_str().expect("a plain name")]);
+    scene.robot.says(&["validate", bag.to_str().expect("a plain name")]);
     scene.recorder.finish();
 }
 
@@ -148,7 +148,7 @@ fn a_loss_is_listed_only_while_the_bag_has_its_file() {
     scene.recorder.0.tell("snapshot");
     assert_eq!(scene.recorder.0.line().as_deref(), Some(r#"{"dropped":{"/t":5},"outcome":"ready"}"#));
     scene.run_until_without("dropped /t");
-    scene.recorder.finish();
+    scene.recorder.finish_with_losses();
 }
 
 #[test]

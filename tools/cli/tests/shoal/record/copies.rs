@@ -38,7 +38,7 @@ fn each_file_has_the_losses_up_to_its_end() {
     std::fs::copy(path("bag/bag_0.mcap"), path("open.mcap")).expect("a copy");
     ask(&mut recorder, "split");
     let total = lose(&mut recorder, &publisher);
-    recorder.finish();
+    recorder.finish_with_losses();
     assert!(first < total);
 
     std::fs::create_dir(path("two")).expect("a folder");
@@ -58,7 +58,8 @@ fn each_file_has_the_losses_up_to_its_end() {
         assert_eq!(lost(&robot, input), expected, "{input}");
     }
     for line in [&["play", "--rate=1000"][..], &["tail"], &["validate"], &["diff", "last.mcap"]] {
-        let said = robot.says(&[line, &["last.mcap"]].concat());
+        let (status, said) = robot.run(&[line, &["last.mcap"]].concat());
+        assert_eq!(status, Some(i32::from(line == ["validate"])), "{said}");
         assert!(said.contains(&format!("has lost {total}")) || said.contains(&format!("of /t: {total}")), "{said}");
     }
 
@@ -111,7 +112,7 @@ fn the_losses_of_recordings_add_up_and_those_of_their_parts_do_not_whatever_thei
         let mut recorder = robot.record_on_command(&["/t", "--buffer=1M"]);
         lose(&mut recorder, &publisher);
         total += ask(&mut recorder, "split");
-        recorder.finish();
+        recorder.finish_with_losses();
         for (file, name) in files(&robot.bag()).iter().zip(names) {
             std::fs::rename(file, path(&format!("parts/{name}.mcap"))).expect("it is there");
         }

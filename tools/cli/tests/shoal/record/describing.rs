@@ -88,9 +88,9 @@ fn an_empty_file_keeps_nobody_from_the_others() {
     }
     let (status, said) = robot.run(&["tail", "bag"]);
     assert!(status == Some(2) && said.matches("/a").count() == 5 && said.contains("x_1.mcap is empty"), "{said}");
-    for command in ["repair", "validate", "repair"] {
+    for (command, expected) in [("repair", 0), ("validate", 1), ("repair", 0)] {
         let (status, said) = robot.run(&[command, "bag"]);
-        assert_eq!(status, Some(0), "{command}: {said}");
+        assert_eq!(status, Some(expected), "{command}: {said}");
     }
     assert_eq!(robot.played("/a", &["bag"]), [0, 1, 2, 3, 4]);
 }
@@ -113,7 +113,7 @@ fn a_file_that_is_not_listed_is_repaired_too_and_stays_out_of_the_bag() {
     let before = description(&robot);
     cut(&written::file(&robot.bag().join("camera.mcap"), Mode::Plain, &five("/b")));
     robot.says(&["repair", "bag"]);
-    robot.says(&["validate", "--strict", "bag"]);
+    robot.says(&["validate", "bag"]);
     assert_eq!(description(&robot), before);
 }
 
@@ -165,7 +165,7 @@ fn the_copy_of_a_bag_with_absolute_paths_uses_its_own_files() {
     let before = written::everything_in(&other);
     robot.says(&["repair", "bag"]);
     assert!(written::everything_in(&other) == before, "the original has changed");
-    robot.says(&["validate", "--strict", "bag"]);
+    robot.says(&["validate", "bag"]);
 }
 
 #[test]
@@ -174,12 +174,12 @@ fn a_repair_does_not_write_through_a_link_with_the_name_of_its_temporary_file() 
     cut(&written::bag(&robot.bag(), &["x.mcap"], Mode::Plain)[0]);
     let notes = robot.folder.join("notes.txt");
     std::fs::write(&notes, "notes").expect("a file");
-    for name in ["x.mcap.new", "metadata.yaml.new", "metadata.yaml.orig.new"] {
+    for name in ["x.mcap.shoal.new", "metadata.yaml.shoal.new", "metadata.yaml.orig.shoal.new"] {
         symlink(&notes, robot.bag().join(name)).expect("a link");
     }
     robot.says(&["repair", "bag"]);
     assert_eq!(std::fs::read(&notes).expect("it is there"), b"notes");
-    robot.says(&["validate", "--strict", "bag"]);
+    robot.says(&["validate", "bag"]);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_repair_corrects_what_rosbag2_refuses() {
         let robot = Robot::new();
         written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
         std::fs::write(robot.bag().join("metadata.yaml"), description(&robot).replace(old, new)).expect("a file");
-        assert!(robot.says(&["validate", "--strict", "bag"]).contains("`shoal repair` corrects"), "{new}");
+        assert!(robot.says(&["validate", "bag"]).contains("`shoal repair` corrects"), "{new}");
         robot.says(&["repair", "bag"]);
         assert!(description(&robot).contains(corrected), "{new}: {}", description(&robot));
         assert!(!robot.says(&["repair", "bag"]).contains("was written"), "{new}");
@@ -236,35 +236,33 @@ fn a_repair_says_why_other_programs_still_refuse_the_bag() {
 }
 
 #[test]
-fn strict_validation_fails_a_bag_that_only_its_description_marks_as_incomplete() {
+fn validation_fails_a_bag_that_only_its_description_marks_as_incomplete() {
     let robot = Robot::new();
     let files = written::bag(&robot.bag(), &["x_0.mcap", "x_1.mcap"], Mode::Plain);
     std::fs::remove_file(&files[1]).expect("it is there");
     robot.says(&["repair", "bag"]);
-    robot.says(&["validate", "bag"]);
-    robot.says(&["validate", "--strict", "bag/x_0.mcap"]);
-    let (status, said) = robot.run(&["validate", "--strict", "bag"]);
+    robot.says(&["validate", "bag/x_0.mcap"]);
+    let (status, said) = robot.run(&["validate", "bag"]);
     assert!(status == Some(1) && said.contains("x_1.mcap was missing at a repair"), "{said}");
 }
 
 /// Existing bags have these texts, so add rows but change none.
 #[test]
-fn strict_validation_fails_for_the_stored_reasons_of_a_repair_and_only_names_others() {
-    for (reason, expected) in [
+fn validation_fails_for_each_stored_reason() {
+    for reason in [
         // Since 0.3.0.
-        ("y.mcap was missing at a repair", 1),
-        ("y.mcap had lost its end", 1),
-        ("y.mcap had corrupted bytes, so messages may be missing or altered", 1),
-        ("the files had fewer messages than metadata.yaml listed; advice in any words", 1),
-        ("the recorder has missed messages", 0),
+        "y.mcap was missing at a repair",
+        "y.mcap had lost its end",
+        "y.mcap had corrupted bytes, so messages may be missing or altered",
+        "the files had fewer messages than metadata.yaml listed; advice in any words",
+        "the recorder has missed messages",
     ] {
         let robot = Robot::new();
         written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
         let marked = description(&robot).replace("driver: 'no: 7'", &format!("incomplete: '{reason}'"));
         std::fs::write(robot.bag().join("metadata.yaml"), marked).expect("a file");
-        robot.says(&["validate", "bag"]);
-        let (status, said) = robot.run(&["validate", "--strict", "bag"]);
-        assert!(status == Some(expected) && said.contains(&format!("the bag is incomplete: {reason}")), "{said}");
+        let (status, said) = robot.run(&["validate", "bag"]);
+        assert!(status == Some(1) && said.contains(&format!("the bag is incomplete: {reason}")), "{said}");
     }
 }
 
@@ -295,7 +293,7 @@ fn a_truncated_decompressed_copy_gives_way_to_the_intact_compressed_file() {
             for path in ["bag", &format!("bag/{name}")] {
                 let said = robot.says(&["repair", path]);
                 assert_eq!(robot.played("/a", &["bag"]), (0..10).collect::<Vec<_>>(), "{case}: {said}");
-                robot.says(&["validate", "--strict", "bag"]);
+                robot.says(&["validate", "bag"]);
             }
         }
     }

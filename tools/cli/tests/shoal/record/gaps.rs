@@ -27,9 +27,8 @@ fn outputs(robot: &Robot, input: &str) -> [String; 4] {
         .map(|line| robot.says(line))
 }
 
-/// The statuses of `validate` for the bag, without and with `--strict`.
-fn validation_statuses(robot: &Robot) -> [i32; 2] {
-    [&["validate", "bag"][..], &["validate", "--strict", "bag"]].map(|line| robot.run(line).0.expect("a status"))
+fn validation_status(robot: &Robot) -> i32 {
+    robot.run(&["validate", "bag"]).0.expect("a status")
 }
 
 #[track_caller]
@@ -65,10 +64,10 @@ fn a_missing_file_is_reported_without_metadata_and_after_a_repair() {
             std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
             all_say(&robot, "bag", "bag_1.mcap");
         }
-        assert_eq!(validation_statuses(&robot), [i32::from(has_metadata), 1], "with metadata: {has_metadata}");
+        assert_eq!(validation_status(&robot), 1, "with metadata: {has_metadata}");
         robot.says(&["repair", "bag"]);
         all_say(&robot, "bag", "bag_1.mcap");
-        assert_eq!(validation_statuses(&robot), [0, 1], "with metadata: {has_metadata}");
+        assert_eq!(validation_status(&robot), 1, "with metadata: {has_metadata}");
     }
 }
 
@@ -80,11 +79,11 @@ fn files_that_were_compressed_keep_their_numbers() {
         let packed = zstd::encode_all(&std::fs::read(&file).expect("the file")[..], 0).expect("it is compressed");
         std::fs::write(file.with_extension("mcap.zstd"), packed).expect("a file");
         std::fs::remove_file(file).expect("it is there");
-        let said = robot.says(&["validate", "--strict", "bag"]);
+        let said = robot.says(&["validate", "bag"]);
         assert!(!said.contains("incomplete"), "{said}");
     }
     std::fs::remove_file(robot.bag().join("bag_1.mcap.zstd")).expect("it is there");
-    assert_eq!(validation_statuses(&robot), [0, 1]);
+    assert_eq!(validation_status(&robot), 1);
 }
 
 #[test]
@@ -134,9 +133,9 @@ fn a_file_without_its_end_is_a_short_copy_only_if_its_recording_goes_on() {
         if is_followed_by_other_recording {
             std::fs::copy(&files(&three_files(&[]).bag())[0], robot.bag().join("bag_3.mcap")).expect("a copy");
         }
-        for command in ["info", "validate"] {
+        for (command, code) in [("info", expected), ("validate", 1)] {
             let (status, said) = robot.run(&[command, "bag"]);
-            assert!(status == Some(expected) && said.contains("short copy") == (expected == 1), "{said}");
+            assert!(status == Some(code) && said.contains("short copy") == (expected == 1), "{said}");
         }
     }
 }

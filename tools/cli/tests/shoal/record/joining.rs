@@ -117,7 +117,7 @@ fn what_was_lost_is_counted_by_topic_and_noted_in_the_bag() {
     }
     publish(&slow, 1..3);
     recording.signal(nix::sys::signal::Signal::SIGCONT);
-    recording.stop();
+    recording.stop_with_losses();
     let got = numbers(file, "/fast");
     let lost = 100 - got.len();
     assert!((1..100).contains(&lost) && got.is_sorted() && got.ends_with(&[98, 99]), "{got:?}");

@@ -60,7 +60,7 @@ fn each_publisher_keeps_its_history_in_a_bag_and_in_each_of_its_files() {
     assert_eq!(late_joiner(&robot.bag(), "/t", LAST, &[]), LIVE);
     assert_eq!(late_joiner(&robot.bag(), "/t", LAST, &["--start-offset", "50"]), LIVE);
     assert_eq!(late_joiner(last_file, "/t", LAST, &[]), LIVE);
-    robot.says(&["validate", "--strict", "bag"]);
+    robot.says(&["validate", "bag"]);
     std::fs::copy(&files(&robot.bag())[0], robot.folder.join("copy.mcap")).expect("a copy");
     assert_eq!(late_joiner(&robot.folder.join("copy.mcap"), "/t", 19, &["--start-offset=20"]), LIVE);
 

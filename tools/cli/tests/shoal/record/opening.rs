@@ -31,7 +31,7 @@ fn both_storages_are_read_in_every_mode_as_a_folder_and_as_a_file_and_stay_as_th
                     (&json!("test/msg/Number"), &json!(count)),
                     "{mode:?}"
                 );
-                let validated = robot.says(&["validate", "--strict", "--json", path]);
+                let validated = robot.says(&["validate", "--json", path]);
                 assert_eq!(values(&validated, "/files/0/messages"), [5], "{path}, {mode:?}");
                 assert!(robot.says(&["repair", path]).contains("nothing to repair"));
             }
@@ -134,7 +134,7 @@ fn records_that_are_longer_than_their_fields_are_whole() {
     ];
     std::fs::write(robot.folder.join("x.mcap"), [mcap::MAGIC, &records.concat(), mcap::MAGIC].concat())
         .expect("a file");
-    assert!(robot.says(&["validate", "--strict", "x.mcap"]).contains("1 message, closed"));
+    assert!(robot.says(&["validate", "x.mcap"]).contains("1 message, closed"));
     let repaired = robot.says(&["repair", "x.mcap"]);
     assert!(repaired.contains("nothing to repair") && repaired.contains("no checksums"), "{repaired}");
     assert!(robot.says(&["play", "x.mcap"]).contains("played 1 message"));

@@ -55,7 +55,7 @@ fn first_messages_that_a_publisher_could_not_keep_are_counted_as_lost() {
     let publisher = robot.publisher("/t", Qos::default());
     publish(&publisher, 0..5000);
     recorder.0.signal(Signal::SIGCONT as i32);
-    recorder.finish();
+    recorder.finish_with_losses();
     let lost = 5000 - numbers(&files(&robot.bag())[0], "/t").len();
     let description = std::fs::read_to_string(robot.bag().join("metadata.yaml")).expect("it is there");
     assert!(description.contains(&format!("\"dropped /t\": \"{lost}\"")), "{lost}: {description}");

@@ -52,7 +52,7 @@ fn a_stopped_passive_recorder_holds_up_no_publisher_and_counts_its_losses() {
     publish(&proxy, 1..SENT);
     assert_eq!(proxy.as_proxy().behind().expect("a list"), []);
     recorder.signal(Signal::SIGCONT);
-    recorder.stop();
+    recorder.stop_with_losses();
     let lost = SENT - numbers(&files(&robot.bag())[0], "/t").len() as u64;
     let said = recorder.said().join("\n");
     assert!(lost > 0 && said.contains(&format!("/t lost {lost} messages")), "{lost}: {said}");

@@ -13,13 +13,12 @@ use std::time::Instant;
 pub fn repair(robot: &Robot, file: &Path, least: u64) {
     let path = file.to_str().expect("UTF-8");
     let (status, said) = robot.run(&["validate", path]);
-    assert!(status == Some(0) && said.contains("not closed"), "{said}");
-    assert_eq!(robot.run(&["validate", "--strict", path]).0, Some(1));
+    assert!(status == Some(1) && said.contains("not closed"), "{said}");
     let (status, said) = robot.run(&["repair", path]);
     assert!(status == Some(0) && said.contains("is repaired"), "{said}");
     let found = numbers(file, "/t");
     assert!(found.len() as u64 >= least && found == (0..found.len() as u64).collect::<Vec<_>>(), "{found:?}");
-    let (status, said) = robot.run(&["validate", "--strict", "--json", "bag"]);
+    let (status, said) = robot.run(&["validate", "--json", "bag"]);
     assert!(status == Some(0) && said.contains(&format!("\"messages\":{}", found.len())), "{said}");
     let description = std::fs::read_to_string(robot.bag().join("metadata.yaml")).expect("it is there");
     assert!(description.contains(&format!("  message_count: {}\n", found.len())), "{description}");

@@ -110,7 +110,7 @@ fn the_snapshot_service_fails_if_the_black_box_cannot_be_saved() {
     assert_eq!(call(&robot, "/black_box/snapshot", "Snapshot", &[0]), [0]);
     std::fs::remove_file(obstacle).expect("the file");
     assert_eq!(call(&robot, "/black_box/snapshot", "Snapshot", &[0]), [1]);
-    recording.stop();
+    recording.stop_with_losses();
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn an_uploader_gets_a_split_event_for_each_file_once_that_is_closed() {
     publish(&publisher, 0..2);
     call(&robot, "/rosbag2_recorder/split_bagfile", "SplitBagfile", &[0]);
     assert_eq!(next_event(), [file(0), file(1), "/shoal_record".into()]);
-    robot.says(&["validate", "--strict", &file(0)]);
+    robot.says(&["validate", &file(0)]);
     recorder.stop();
     assert_eq!(next_event(), [file(1), String::new(), "/shoal_record".into()]);
     assert!(!robot.says(&["info", "bag"]).contains("write_split"), "the recorder has recorded its own events");

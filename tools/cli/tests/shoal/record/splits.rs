@@ -41,9 +41,9 @@ fn each_file_begins_with_the_latched_messages_and_has_the_next_of_all_others() {
     assert!(status == Some(1) && said.contains("cannot open bag/bag_0.mcap"), "{said}");
     assert!(said.contains(&format!("played {left} messages")), "the latched messages come once, not {left}: {said}");
     assert_eq!(run(&["repair", "bag"]).0, Some(0));
-    assert_eq!(run(&["validate", "bag"]).0, Some(0), "the description lists what is there");
-    let (status, said) = run(&["validate", "--strict", "bag"]);
+    let (status, said) = run(&["validate", "bag"]);
     assert!(status == Some(1) && said.contains("incomplete"), "{said}");
+    assert!(!said.contains("bag_0.mcap: missing"), "the description lists what is there: {said}");
 }
 
 #[test]
