@@ -272,7 +272,7 @@ fn has_right_checksum(file: &File, start: u64, end: u64) -> Result<bool> {
     Ok(checksum(file, start, end)? == u32::from_le_bytes(stored))
 }
 
-pub(super) fn checksum(file: &File, start: u64, end: u64) -> Result<u32> {
+pub(crate) fn checksum(file: &File, start: u64, end: u64) -> Result<u32> {
     let mut reader = SequentialReader::new(file, start);
     reader.skip_to(end)?;
     Ok(reader.crc.finalize())

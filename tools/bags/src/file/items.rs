@@ -88,15 +88,20 @@ impl<'a> Items<'a> {
     /// Checks the size and the checksum of a chunk whose records were all read.
     pub(crate) fn confirm(self, header: &ChunkHeader) -> Result<()> {
         let found = self.from.into_inner();
-        if found.size != header.uncompressed_size {
-            return Err(invalid(&format!("it has {} bytes instead of {}", found.size, header.uncompressed_size)));
-        }
-        // A checksum of 0 means that the writer did not compute one.
-        if header.uncompressed_crc == 0 || header.uncompressed_crc == found.crc.finalize() {
-            Ok(())
-        } else {
-            Err(invalid("its checksum is wrong, so some of its bytes have changed"))
-        }
+        confirm(header, found.size, found.crc.finalize())
+    }
+}
+
+/// Compares the size and the checksum of a chunk's records with its header.
+pub(crate) fn confirm(header: &ChunkHeader, size: u64, crc: u32) -> Result<()> {
+    if size != header.uncompressed_size {
+        return Err(invalid(&format!("it has {size} bytes instead of {}", header.uncompressed_size)));
+    }
+    // A checksum of 0 means that the writer did not compute one.
+    if header.uncompressed_crc == 0 || header.uncompressed_crc == crc {
+        Ok(())
+    } else {
+        Err(invalid("its checksum is wrong, so some of its bytes have changed"))
     }
 }
 

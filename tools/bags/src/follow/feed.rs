@@ -130,7 +130,7 @@ impl Feed {
         matches!(self.from, Input::Files(_))
     }
 
-    /// Removes and returns the warnings about messages that are left out, could not be sorted, or arrived twice.
+    /// Removes and returns the warnings about messages that are left out or arrived twice.
     pub fn take_warnings(&mut self) -> Vec<String> {
         match &mut self.from {
             Input::Merged(merge, _) => std::mem::take(&mut merge.topics.problems),

@@ -3,8 +3,9 @@
 use super::message::Message;
 use super::source::{OpenMcap, chunk_header};
 use super::topics::Channels;
+use crate::check::frame::checksum;
 use crate::file::frame::Frame;
-use crate::file::items::{Item, Items, MAX_KEPT_BYTES, exactly};
+use crate::file::items::{Item, Items, MAX_KEPT_BYTES, confirm, exactly};
 use crate::file::records::{MESSAGE_FIELDS, message_header};
 use crate::file::sender::Sender;
 use mcap::records::{ChunkHeader, MessageHeader, op};
@@ -25,6 +26,8 @@ pub(super) struct Batch {
     pub(super) problems: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
+    /// A chunk that was read has no checksum.
+    pub(super) is_unchecked: bool,
     size: u64,
     /// The sender of the next message.
     sender: Option<Sender>,
@@ -69,18 +72,21 @@ impl Batch {
         Ok(batch)
     }
 
-    /// Reads a chunk. If it is too long to buffer, only its header is skipped, and the caller reads its records one by
-    /// one. Returns the offset of the next record to read.
+    /// Reads a chunk. If it is too long to buffer, it is only checked, and the caller reads its records one by one.
+    /// Returns the offset of the next record to read.
     fn enter(&mut self, source: &OpenMcap, frame: &Frame, channels: &mut Channels<'_>) -> Result<u64> {
         let Some((header, data)) = chunk_header(source, frame)? else {
             self.add_trouble(format!("the chunk at byte {} cannot be read", frame.start));
             return Ok(frame.end);
         };
-        if header.compression.is_empty() && header.compressed_size > MAX_BUFFERED_CHUNK_BYTES {
-            return Ok(data);
-        }
+        self.is_unchecked |= header.uncompressed_crc == 0;
         let seen = self.seen;
-        if let Err(error) = self.read_chunk(source, frame.start, &header, data, channels) {
+        let read = if header.compression.is_empty() && header.compressed_size > MAX_BUFFERED_CHUNK_BYTES {
+            check_long_chunk(source, &header, data).map(|()| data)
+        } else {
+            self.read_chunk(source, frame.start, &header, data, channels).map(|()| frame.end)
+        };
+        if let Err(error) = &read {
             // The checksum covers the whole chunk, so any of its messages may be the damaged one.
             self.messages.clear();
             self.seen = seen;
@@ -88,7 +94,7 @@ impl Batch {
             let what = "is damaged, and its messages are left out";
             self.add_trouble(format!("the chunk at byte {} {what}: {error}", frame.start));
         }
-        Ok(frame.end)
+        Ok(read.unwrap_or(frame.end))
     }
 
     /// Reads the chunk whose record begins at offset `start` and whose stored messages begin at offset `data`.
@@ -142,6 +148,13 @@ impl Batch {
             None => self.add_trouble(format!("no topic is known for the messages of channel {}", header.channel_id)),
         }
     }
+}
+
+/// Checks an uncompressed chunk whose messages begin at offset `data`.
+fn check_long_chunk(source: &OpenMcap, header: &ChunkHeader, data: u64) -> Result<()> {
+    let crc =
+        if header.uncompressed_crc == 0 { 0 } else { checksum(&source.file, data, data + header.compressed_size)? };
+    confirm(header, header.compressed_size, crc)
 }
 
 fn is_wanted(message: &MessageHeader, channels: &Channels<'_>) -> bool {

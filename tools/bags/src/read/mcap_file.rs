@@ -25,7 +25,7 @@ impl McapFile {
     pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics, mut known: FileChannels) -> Result<McapFile> {
         let outline = Outline::read(source, &mut Channels { known: &mut known, topics });
         let mut outline = outline.map_err(at("read", &source.path))?;
-        let order = Order::new(source.clone(), std::mem::take(&mut outline.ranges));
+        let order = Order::new(source.clone(), &mut outline);
         Ok(McapFile { source: source.clone(), known, outline, order, returned: 0 })
     }
 

@@ -6,8 +6,7 @@
 //!
 //! A message, or a compressed MCAP chunk, can have up to 1 GB. `tail` also refuses an uncompressed chunk of that size.
 //! The player refuses such a bag before it publishes anything. Only in the compression modes of `ros2 bag` may it find
-//! such a message later, and then reports it as damage. The player cannot detect changed bytes in uncompressed chunks
-//! over 256 MB.
+//! such a message later, and then reports it as damage.
 //!
 //! In a folder, a decompressed copy is read in place of its compressed file, unless only the copy is truncated.
 

@@ -5,11 +5,12 @@
 
 use super::batch::Batch;
 use super::message::Message;
-use super::outline::Range;
+use super::outline::{Outline, Range};
 use super::source::OpenMcap;
 use super::topics::Channels;
+use crate::check::frame::checksum;
 use std::collections::VecDeque;
-use std::io::Result;
+use std::io::{Error, Result};
 use std::sync::Arc;
 
 /// The most message bytes that all open ranges hold together. Beyond this, some messages are returned out of order.
@@ -32,14 +33,28 @@ pub(super) struct Order {
     pub(super) problems: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
-    /// The user was warned that messages may be out of order.
+    /// Messages may be out of order, which was reported.
     has_warned: bool,
+    has_single_messages: bool,
+    /// The length and the checksum of the data section, until they have been checked.
+    data_checksum: Option<(u64, u32)>,
 }
 
 impl Order {
-    pub(super) fn new(source: Arc<OpenMcap>, mut ranges: Vec<Range>) -> Order {
+    /// Takes the ranges out of `outline`.
+    pub(super) fn new(source: Arc<OpenMcap>, outline: &mut Outline) -> Order {
+        let mut ranges = std::mem::take(&mut outline.ranges);
         ranges.sort_by_key(|range| (range.first, range.from));
-        Order { source, closed: ranges.into(), open: Vec::new(), problems: Vec::new(), seen: 0, has_warned: false }
+        Order {
+            source,
+            closed: ranges.into(),
+            open: Vec::new(),
+            problems: Vec::new(),
+            seen: 0,
+            has_warned: false,
+            has_single_messages: outline.has_single_messages,
+            data_checksum: outline.data_checksum,
+        }
     }
 
     /// The next message. `None`: all messages have been read.
@@ -54,9 +69,7 @@ impl Order {
             let is_overtaken = !has_room && self.closed.front().is_some_and(|range| Some(range.first) < time);
             if is_overtaken && !self.has_warned {
                 self.has_warned = true;
-                let path = self.source.path.display();
-                let warning = format!("{path}: too many chunks overlap in time, so messages are out of order");
-                channels.topics.problems.push(warning);
+                self.problems.push("too many chunks overlap in time, so messages are out of order".into());
             }
             if let Some(range) = self.closed.front().filter(is_due).copied() {
                 self.closed.pop_front();
@@ -73,11 +86,25 @@ impl Order {
         }
     }
 
+    /// Reads the whole file once, for messages that have no checksum of their own.
+    fn check_data_section(&mut self) -> Result<()> {
+        match self.data_checksum.take() {
+            Some((length, crc)) if checksum(&self.source.file, 0, length)? != crc => Err(Error::other(
+                "the checksum of the whole file is wrong, so any message may be altered; after `shoal repair` they \
+                 are read",
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Reads the next messages of a range, if it has more.
     fn read(&mut self, mut range: Range, channels: &mut Channels<'_>) -> Result<()> {
         while range.from < range.to {
-            let Batch { messages, next, problems, seen, .. } =
+            let Batch { messages, next, problems, seen, is_unchecked, .. } =
                 Batch::read(&self.source, range.from, range.to, channels)?;
+            if is_unchecked || self.has_single_messages {
+                self.check_data_section()?;
+            }
             self.problems.extend(problems);
             self.seen += seen;
             range.from = next;

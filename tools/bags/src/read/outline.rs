@@ -40,6 +40,10 @@ pub(super) struct Outline {
     pub(super) histories: BTreeMap<u16, History>,
     /// The offsets of the chunks and single messages that claim more than [`MAX_KEPT_BYTES`].
     pub(super) long_records: Vec<u64>,
+    /// Some messages are stored outside of chunks.
+    pub(super) has_single_messages: bool,
+    /// The length of the data section and its checksum, if the writer has computed one.
+    pub(super) data_checksum: Option<(u64, u32)>,
     pub(super) is_closed: bool,
     /// Whether all topics of the file are known.
     pub(super) is_described: bool,
@@ -171,7 +175,12 @@ impl Outline {
         while at < to {
             let Some(frame) = source.frame(at)? else { return Ok(false) };
             match frame.opcode {
-                op::DATA_END | op::FOOTER => return Ok(true),
+                op::DATA_END | op::FOOTER => {
+                    if let Some(Record::DataEnd(end)) = frame.parse(&source.file)? {
+                        self.data_checksum = (end.data_section_crc != 0).then_some((at, end.data_section_crc));
+                    }
+                    return Ok(true);
+                }
                 op::CHUNK => {
                     let Some((header, _)) = chunk_header(source, &frame)? else { return Ok(false) };
                     self.add_chunk(header.message_start_time, header.message_end_time, at, frame.end, true);
@@ -179,6 +188,7 @@ impl Outline {
                 }
                 op::MESSAGE => {
                     let Some(time) = message_time(source, &frame)? else { return Ok(false) };
+                    self.has_single_messages = true;
                     self.times = span(self.times, Some((time, time)));
                     self.add(Range { first: time, last: time, from: at, to: frame.end });
                     self.add_if_long(at, frame.length());

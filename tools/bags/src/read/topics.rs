@@ -128,7 +128,7 @@ pub(crate) struct Topics {
     lookbacks: Vec<u64>,
     /// All topics of the bags, selected or not.
     pub(crate) seen: Seen,
-    /// One sentence for each selected topic that is left out, and each file that cannot be sorted.
+    /// One sentence for each selected topic that is left out.
     pub(crate) problems: Vec<String>,
     /// The warnings about `metadata.yaml` that were already added to `problems`.
     warned: HashSet<String>,

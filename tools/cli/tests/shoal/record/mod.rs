@@ -32,6 +32,7 @@ mod robot;
 mod services;
 mod short_memory;
 mod splits;
+mod statuses;
 mod stepping;
 mod versions;
 mod waiting;
