@@ -1,5 +1,6 @@
 //! The settings of a player.
 
+use crate::record::options::DEFAULT_NODE_NAME;
 use crate::topic::full_topic;
 use crate::topic::selection::{Selection, SelectionError, full_name};
 use shoal_client::StepOptions;
@@ -19,6 +20,8 @@ pub struct PlayOptions {
     pub remaps: Vec<Remap>,
     /// A YAML file with other QoS profiles for topics, as `ros2 bag play` reads it.
     pub profiles: Option<PathBuf>,
+    /// Publish each topic as the installed version of its type, even if the recorded version has other fields.
+    pub uses_installed_types: bool,
     /// The playback rate; 1 is the recorded speed.
     pub rate: f64,
     /// Begin again after the end.
@@ -52,6 +55,7 @@ impl PlayOptions {
             topics,
             remaps: Vec::new(),
             profiles: None,
+            uses_installed_types: false,
             rate: 1.0,
             repeats: false,
             start_offset: None,
@@ -64,6 +68,12 @@ impl PlayOptions {
             wait_for_acked: None,
             lock_step: None,
         }
+    }
+
+    /// Whether a lock-step run waits only for a recorder, as it does to cut or merge bags.
+    pub(super) fn is_for_recorder(&self) -> bool {
+        let is_recorder = |node: &String| node.trim_start_matches('/') == DEFAULT_NODE_NAME;
+        self.lock_step.as_ref().is_some_and(|run| matches!(&run.wait_for[..], [node] if is_recorder(node)))
     }
 
     /// The name under which a topic of the bag is played.

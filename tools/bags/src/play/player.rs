@@ -118,14 +118,15 @@ impl Player {
         drop(server);
         let behind = if end == PlayEnd::Stopped { 0 } else { self.wait_for_acked()? };
         let undelivered = earlier_losses.undelivered(self.node.context(), &self.topics)?;
-        for warning in unmatched(self.node.context(), &self.topics)? {
-            on_event(PlayEvent::Warning(warning));
+        let unmatched = unmatched(self.node.context(), &self.topics)?;
+        for warning in &unmatched {
+            on_event(PlayEvent::Warning(warning.clone()));
         }
         if end == PlayEnd::Finished {
             let clock = self.clock.iter().map(|clock| &clock.offer);
             self.topics.iter().flatten().chain(clock).try_for_each(PlayedTopic::finish)?;
         }
-        Ok(PlayReport { undelivered, ..self.report(end, behind) })
+        Ok(PlayReport { undelivered, unmatched: unmatched.len(), ..self.report(end, behind) })
     }
 
     /// Ends a player that has not played the whole bag, in a process that is about to exit. If any subscription reads
@@ -270,7 +271,7 @@ impl Player {
             return None;
         }
         let installed = *self.installed.entry(type_name.clone()).or_insert_with(|| installed::hash(type_name));
-        match PlayedTopic::of_bag(&self.node, topic, name, installed) {
+        match PlayedTopic::of_bag(&self.node, topic, name, installed, &self.options) {
             Ok((mut offer, note)) => {
                 offer.moves_clock = self.options.clock.as_ref().is_some_and(|clock| clock.follows(&topic.name));
                 on_event(PlayEvent::Offered { topic: name.to_owned(), type_name: type_name.clone() });
@@ -360,6 +361,6 @@ impl Player {
     fn report(&self, end: PlayEnd, behind: usize) -> PlayReport {
         let unsent = self.topics.iter().flatten().filter(|offer| offer.unsent > 0);
         let unsent = unsent.map(|offer| (offer.name.clone(), offer.unsent, offer.reason.clone())).collect();
-        PlayReport { end, messages: self.messages, unsent, behind, undelivered: Vec::new() }
+        PlayReport { end, messages: self.messages, unsent, behind, undelivered: Vec::new(), unmatched: 0 }
     }
 }

@@ -3,10 +3,11 @@
 //! Each topic starts with one publisher. A latched topic gets another for each further recorded publisher (*sender*),
 //! so that each has its own history, and a late joiner receives the same messages as it would have live.
 
+use super::options::PlayOptions;
 use super::versions;
 use crate::file::sender::Sender;
 use crate::read::topics::Topic;
-use crate::topic::{Serialized, is_valid};
+use crate::topic::{Serialized, handover, is_valid};
 use shoal_rmw::tools::installed_keys;
 use shoal_rmw::{Durability, Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
 use std::collections::{HashMap, HashSet};
@@ -79,8 +80,9 @@ impl PlayedTopic {
         topic: &Topic,
         name: &str,
         installed: Option<TypeHash>,
+        options: &PlayOptions,
     ) -> Result<(PlayedTopic, Option<String>)> {
-        let (hash, mut note) = versions::choose(node.context(), topic, name, installed)?;
+        let (hash, mut note) = versions::choose(node.context(), topic, name, installed, options)?;
         if !is_valid(name) {
             let text = format!("no node can subscribe to '{name}', which is not a valid ROS name");
             note = Some(text + "; rename it with --remap");
@@ -91,6 +93,9 @@ impl PlayedTopic {
         let keys = keys.or_else(|| node.context().key_fields(name, &ty).map(Arc::new));
         if let Some(keys) = &keys {
             node.context().describe_keys(keys)?;
+        }
+        if let Some(schema) = topic.schema.as_ref().filter(|_| topic.hash == Some(hash)) {
+            handover::offer_definition(node.context(), &hash, schema);
         }
         let topic = Topic { keys, ..topic.clone() };
         let mut offer = PlayedTopic::with(name.to_owned(), Some(create(node, name, &topic, &ty, None)?), String::new());

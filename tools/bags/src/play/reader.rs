@@ -295,8 +295,8 @@ impl Prefetcher {
             if !self.is_repeated(topic, time) {
                 self.move_to(time)?;
             }
-            if let Some(warning) = self.first_messages.check(topic, &self.merge.topics.list[topic], &data) {
-                self.push(Item::Warning(warning))?;
+            if let Some(problem) = self.first_messages.check(topic, &self.merge.topics.list[topic], &data) {
+                self.push(Item::Damage(problem))?;
             }
             self.push(Item::Message { topic, sender, time, data })?;
         }

@@ -57,6 +57,8 @@ pub struct PlayReport {
     pub behind: usize,
     /// The reliable subscriptions that have not received every message.
     pub undelivered: Vec<Undelivered>,
+    /// How often a node has got nothing of a topic, because it has another type or version. Each was a warning.
+    pub unmatched: usize,
 }
 
 /// A reliable subscription that has not received every message of its topic when the playback ends. Messages that its

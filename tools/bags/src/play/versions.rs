@@ -2,9 +2,9 @@
 //! for example between ROS 1 and ROS 2, or between two ROS 2 distributions.
 //!
 //! A subscription matches only publishers with its own type hash. `ros2 bag play` always publishes the installed type,
-//! whatever the bytes are. This player does the same, unless the installed type cannot decode the bytes, or the
-//! existing subscriptions want only the recorded version.
+//! whatever the bytes are. This player does so only if it knows that each field keeps its meaning.
 
+use super::options::PlayOptions;
 use crate::decode::Decoder;
 use crate::decode::value::DecodeError;
 use crate::read::topics::Topic;
@@ -21,9 +21,11 @@ pub(super) fn choose(
     topic: &Topic,
     name: &str,
     installed: Option<TypeHash>,
+    options: &PlayOptions,
 ) -> Result<(TypeHash, Option<String>)> {
     let type_name = &topic.type_name;
     let (recorded, installed) = match (topic.hash, installed) {
+        (_, Some(installed)) if options.uses_installed_types => return Ok((installed, None)),
         (Some(recorded), Some(installed)) if recorded != installed => (recorded, installed),
         (Some(hash), _) | (None, Some(hash)) => return Ok((hash, None)),
         (None, None) => {
@@ -42,19 +44,18 @@ pub(super) fn choose(
     });
     let fields = fields.unwrap_or_default();
     let changed = format!("{name}: {type_name} has changed since it was recorded");
-    if models.as_ref().is_some_and(|(old, new)| !can_read(new, old)) || (is_wanted(recorded) && !is_wanted(installed)) {
-        let warning = format!("{changed}, so nodes that use the type as it is here do not get it{fields}");
+    let prefers_recorded = !is_wanted(installed) && (is_wanted(recorded) || options.is_for_recorder());
+    let Some((old, new)) = models.filter(|(old, new)| can_read(new, old) && !prefers_recorded) else {
+        let warning = format!(
+            "{changed}, so nodes that use the type as it is here do not get it{fields}. If the fields mean the same, \
+             add --installed-types"
+        );
         return Ok((recorded, Some(warning)));
-    }
-    let warning = match models {
-        None => Some(format!(
-            "{changed}, and the bag does not say how. It is played as the installed type, so fields may be wrong"
-        )),
-        // No warning if only the case of field names differs, because ROS 2 allows no capital letters in them.
-        Some((old, new)) if with_fields(&old, |field| field.name.make_ascii_lowercase()).as_ref() == Some(&new) => None,
-        Some(_) => Some(format!("{changed}. It is played as the installed type, which has the same layout{fields}")),
     };
-    Ok((installed, warning))
+    // No warning if only the case of field names differs, because ROS 2 allows no capital letters in them.
+    let has_changed = with_fields(&old, |field| field.name.make_ascii_lowercase()) != Some(new);
+    let warning = format!("{changed}. It is played as the installed type, which has the same layout{fields}");
+    Ok((installed, has_changed.then_some(warning)))
 }
 
 /// The version of a topic's type that has the `recorded` hash, and the installed version. `None`: one is not known.
@@ -74,7 +75,7 @@ pub(super) struct FirstMessages {
 }
 
 impl FirstMessages {
-    /// A warning if this is the first message of the topic with this index, and does not fit the installed type.
+    /// A sentence if this is the first message of the topic with this index, and does not fit the installed type.
     pub(super) fn check(&mut self, index: usize, topic: &Topic, message: &[u8]) -> Option<String> {
         if topic.hash.is_some() || !self.checked.insert(index) {
             return None;

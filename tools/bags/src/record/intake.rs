@@ -18,8 +18,8 @@ use super::source::{Message, RecordedTopic};
 use super::split_events;
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
-use crate::topic::idl;
 use crate::topic::offer::TRANSFORMS;
+use crate::topic::{handover, idl};
 use shoal_client::Tap;
 use shoal_rmw::{Node, Subscription};
 use std::collections::BTreeMap;
@@ -99,6 +99,8 @@ impl Intake {
             // A player needs the publisher's keys. The installed type may lack them, although it has the same hash.
             let keys = self.node.context().key_fields(&key.name, &key.type_info());
             topic.definition = keys.and_then(|keys| idl::text(keys.model())).map(Arc::from).or(topic.definition);
+            topic.definition =
+                topic.definition.or_else(|| handover::offered_definition(self.node.context(), &publishers));
             let is_defined = topic.definition.is_some();
             let Some(channel) = output.bag.add_topic(topic) else {
                 return self.add_trouble(&key.name, Error::TooManyTopics, on_event);

@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub(crate) const DEFAULT_NODE_NAME: &str = "shoal_record";
+
 /// The most messages that a publisher keeps for the recorder.
 pub(super) const MAX_DEPTH: u32 = 65_536;
 
@@ -131,7 +133,7 @@ impl RecordOptions {
             ignores_leaves: false,
             profiles: None,
             custom_data: BTreeMap::new(),
-            node_name: "shoal_record".into(),
+            node_name: DEFAULT_NODE_NAME.into(),
             services: None,
         }
     }

@@ -73,15 +73,14 @@ fn fields_from_idl(prefixes: &[PathBuf], type_name: &str) -> Option<Vec<Field>> 
     // rosidl writes these files in Latin-1. Only comments and constants have characters beyond ASCII.
     let idl = read(prefixes, type_name, "idl")?;
     let written = parse_structs(&String::from_utf8_lossy(&idl))?.remove(type_name);
-    written.or_else(|| {
-        let (package, name) = type_name.split_once("/action/")?;
-        let (stem, suffix) = name.split_once('_')?;
-        action_fields(&format!("{package}/action/{stem}"), suffix)
-    })
+    written.or_else(|| action_fields(type_name))
 }
 
 /// The fields of a message that rosidl derives from the goal, the result and the feedback of an action.
-fn action_fields(action: &str, suffix: &str) -> Option<Vec<Field>> {
+pub(super) fn action_fields(type_name: &str) -> Option<Vec<Field>> {
+    let (package, name) = type_name.split_once("/action/")?;
+    let (stem, suffix) = name.split_once('_')?;
+    let action = format!("{package}/action/{stem}");
     let message = |name: &str, ty: &str| Field::new(name, Element::Message(ty.to_owned()), Container::Single);
     let number = |name: &str, scalar| Field::new(name, Element::Scalar(scalar), Container::Single);
     let goal_id = message("goal_id", "unique_identifier_msgs/msg/UUID");

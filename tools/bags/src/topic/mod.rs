@@ -4,8 +4,10 @@
 //! those that a bag describes. `profile` writes the QoS profiles of a recording, and `offer` derives from them the
 //! profile with which a topic is played.
 
+pub(crate) mod handover;
 pub(crate) mod idl;
 pub(crate) mod installed;
+mod interface;
 pub(crate) mod layout;
 pub(crate) mod offer;
 pub(crate) mod overrides;

@@ -1,5 +1,6 @@
 //! The types and type hashes that bags store. A subscription matches a publisher only if their type hashes are equal.
 
+use super::interface;
 use shoal_message::{Element, Field, Scalar, TypeHash, TypeModel, idl, msg};
 use shoal_rmw::TypeInfo;
 use std::collections::HashMap;
@@ -13,6 +14,8 @@ pub(crate) fn recorded(text: &str) -> Option<TypeHash> {
 pub(crate) fn recorded_model(type_name: &str, encoding: &str, text: &[u8]) -> Option<TypeModel> {
     let text = String::from_utf8_lossy(text);
     match encoding {
+        // A `.msg` file has no heading, unlike that of a service or an action.
+        "ros2msg" if text.starts_with("===") => interface::parse_definition(type_name, &text),
         "ros2msg" => msg::parse_definition(type_name, &text),
         "ros2idl" => idl::parse_definition(type_name, &text),
         _ => None,

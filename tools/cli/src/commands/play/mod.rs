@@ -53,7 +53,7 @@ fn outcome_of(report: &PlayReport) -> Result<(), Problem> {
         Err(Problem::RunFailed)
     } else if report.end == PlayEnd::Incomplete || report.behind > 0 || !report.unsent.is_empty() {
         Err(Problem::NotAllPlayed)
-    } else if report.undelivered.iter().any(Undelivered::is_loss) {
+    } else if report.unmatched > 0 || report.undelivered.iter().any(Undelivered::is_loss) {
         Err(Problem::NotAllDelivered)
     } else if report.end == PlayEnd::Finished && report.messages == 0 {
         Err(Problem::NothingPlayed)

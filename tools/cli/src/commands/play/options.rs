@@ -62,6 +62,10 @@ pub struct Options {
     /// profile, so a policy that it does not set has its default
     #[arg(long, value_name = "FILE")]
     qos_profile_overrides_path: Option<PathBuf>,
+    /// Publish each topic as the installed version of its type, as `ros2 bag play` does, even if the recorded version
+    /// has other fields
+    #[arg(long)]
+    installed_types: bool,
     /// The playback rate: 2 is twice as fast as recorded
     #[arg(long, short, default_value = "1", value_parser = rate)]
     rate: f64,
@@ -181,6 +185,7 @@ impl Options {
             paused: self.start_paused,
             read_ahead: self.read_ahead_queue_size,
             wait_for_acked: self.wait_for_all_acked,
+            uses_installed_types: self.installed_types,
             lock_step: self.lock_step.then(|| StepOptions {
                 wait_for: self.wait_for.clone(),
                 leave_out: self.leave_out.clone(),

@@ -45,9 +45,10 @@ fn play_to(robot: &Robot, type_name: &str, inputs: &[&str], is_installed: bool) 
         command.env("AMENT_PREFIX_PATH", robot.folder.join("prefix"));
     }
     let output = command.output().expect("shoal starts");
-    assert!(output.status.success(), "{output:?}");
     let taken = std::iter::from_fn(|| subscription.take_serialized(&mut Vec::new()).expect("it can be taken"));
-    (taken.count(), String::from_utf8_lossy(&output.stderr).into_owned())
+    let count = taken.count();
+    assert_eq!(output.status.code(), Some(i32::from(count == 0)), "{output:?}");
+    (count, String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod black_box_memory;
 mod black_box_past;
 mod command_line;
 mod copies;
+mod definitions;
 mod describing;
 mod edited;
 mod ending;

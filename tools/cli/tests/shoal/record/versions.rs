@@ -66,13 +66,14 @@ fn reaches(robot: &Robot, hash: TypeHash, player: Command) -> (bool, String) {
 }
 
 #[test]
-fn a_version_that_the_installed_type_can_read_is_played_as_the_installed_type() {
+fn a_version_is_played_as_the_installed_type_only_if_each_field_keeps_its_meaning() {
     for (fields, is_defined, arrives, warning) in [
         ("long X; long Y;", true, true, None),
-        ("unsigned long x; long y;", true, true, Some("`x` is uint32 for the bag and int32")),
-        ("long x; long z;", true, true, Some("only the bag has the field `int32 z`")),
         ("long x; long y; long z;", true, true, Some("played as the installed type")),
-        ("long a; long b;", false, true, Some("so fields may be wrong")),
+        (SWAPPED, true, false, Some("do not get it")),
+        ("unsigned long x; long y;", true, false, Some("`x` is uint32 for the bag and int32")),
+        ("long x; long z;", true, false, Some("only the bag has the field `int32 z`")),
+        ("long a; long b;", false, false, Some("do not get it")),
         ("long x; float y;", true, false, Some("do not get it")),
         ("long x;", true, false, Some("do not get it")),
         ("long x;", false, false, Some("only the installed type has the field `int32 y`")),
@@ -83,6 +84,7 @@ fn a_version_that_the_installed_type_can_read_is_played_as_the_installed_type() 
         assert_eq!(has_arrived, arrives, "{fields}: {said}");
         assert!(warning.map_or(!said.contains("has changed"), |text| said.contains(text)), "{fields}: {said}");
         assert_eq!(said.contains("/robot has got nothing of /t"), !arrives, "{fields}: {said}");
+        assert_eq!(said.contains("not all messages have arrived"), !arrives, "{fields}: {said}");
     }
 }
 
@@ -158,4 +160,21 @@ fn a_bag_has_the_keys_of_the_publisher_even_if_the_installed_type_has_none() {
     Commanded::start(sourced(&robot, &["record", "/t", "-o", "bag", "--commands"])).finish();
     let bytes = std::fs::read(&files(&robot.bag())[0]).expect("the file is there");
     assert!(String::from_utf8_lossy(&bytes).contains("@key int32 x;"));
+}
+
+#[test]
+fn the_user_can_have_any_version_played_as_the_installed_type() {
+    let robot = Robot::new();
+    write(&robot, "a.mcap", Some(SWAPPED), Some(SWAPPED));
+    assert!(reaches(&robot, model(INSTALLED).hash(), sourced(&robot, &["play", "a.mcap", "--installed-types"])).0);
+}
+
+#[test]
+fn the_player_fails_if_a_message_without_a_version_does_not_fit_the_installed_type() {
+    let robot = Robot::new();
+    write(&robot, "a.mcap", None, None);
+    let mut player = sourced(&robot, &["play", "a.mcap"]);
+    assert_eq!(player.output().expect("shoal starts").status.code(), Some(0));
+    std::fs::write(robot.folder.join("prefix/share/test/msg/Number.idl"), idl("long x; double y;")).expect("a file");
+    assert_eq!(player.output().expect("shoal starts").status.code(), Some(1));
 }
