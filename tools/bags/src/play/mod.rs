@@ -16,6 +16,7 @@ mod position;
 mod publishers;
 mod reader;
 pub(crate) mod report;
+mod running;
 mod schedule;
 mod services;
 mod shared_history;

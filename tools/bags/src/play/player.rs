@@ -14,6 +14,7 @@ use super::position::{Message, Position};
 use super::publishers::PlayedTopic;
 use super::reader::Prefetcher;
 use super::report::{PlayEnd, PlayEvent, PlayProgress, PlayReport, PlayerState};
+use super::running::RunningPublishers;
 use super::services::{self, PlayerHandle};
 use crate::read::topics::Topic;
 use crate::services::server::Server;
@@ -43,6 +44,7 @@ pub struct Player {
     topics: Vec<Option<PlayedTopic>>,
     /// A cache of the type hashes that are installed on this machine.
     installed: HashMap<String, Option<TypeHash>>,
+    running: RunningPublishers,
     clock: Option<Clock>,
     /// `None`: the playback follows the wall clock, or has ended.
     stepper: Option<Stepper>,
@@ -76,6 +78,7 @@ impl Player {
             times,
             topics: Vec::new(),
             installed: HashMap::new(),
+            running: RunningPublishers::find(&context)?,
             stepper: run.map(|run| Stepper::new(run, clock.as_ref().and_then(Clock::period))),
             clock,
             messages: 0,
@@ -105,6 +108,9 @@ impl Player {
         let server = Server::start(&self.node, services::OWNER, &services::CALLS, handle);
         if let Err(error) = &server {
             on_event(PlayEvent::Warning(format!("the player has no services: {error}")));
+        }
+        if self.clock.is_some() {
+            self.warn_of_running_nodes(clock::TOPIC, on_event);
         }
         // Read the subscriptions' loss counters before playing, so that the report has only the losses of this run.
         let earlier_losses = EarlierLosses::read(self.node.context())?;
@@ -239,6 +245,9 @@ impl Player {
         match item {
             Item::Topic(topic) => {
                 let offer = self.offer(&topic, on_event);
+                if let Some(offer) = &offer {
+                    self.warn_of_running_nodes(&offer.name, on_event);
+                }
                 self.topics.push(offer);
             }
             Item::Begin(time) => {
@@ -260,6 +269,12 @@ impl Player {
             }
             Item::Warning(what) => on_event(PlayEvent::Warning(what)),
             Item::Message { .. } | Item::Until(_) | Item::End => {}
+        }
+    }
+
+    fn warn_of_running_nodes(&mut self, topic: &str, on_event: OnEvent<'_>) {
+        if let Some(warning) = self.running.take_warning(topic) {
+            on_event(PlayEvent::Warning(warning));
         }
     }
 

@@ -333,3 +333,17 @@ fn long_messages_arrive_whole() {
     assert_eq!(play(&robot, &robot.bag(), &["-q"]).wait(), Some(0));
     assert_eq!(listener.hear_all(), ((0..10).collect(), Outcome::EndOfStream));
 }
+
+#[test]
+fn the_player_warns_before_it_publishes_beside_a_running_node() {
+    let robot = Robot::new();
+    let sent = [("/cmd_vel", 1, 0), ("/rosout", 1, 0), ("/scan", 1, 0), ("/old", 1, 0)];
+    super::written::file(&robot.folder.join("x.mcap"), super::written::Mode::Plain, &sent);
+    let _publishers = ["/cmd_vel", "/rosout", "/new", "/clock"].map(|topic| robot.publisher(topic, Qos::default()));
+    let listener = robot.listener("/cmd_vel", Qos::default());
+    let mut player = robot.start(&["play", "x.mcap", "--start-paused", "--quiet", "--clock", "--remap=/old:=/new"]);
+    for topic in ["/clock", "/cmd_vel", "/new"] {
+        assert!(player.hear("is also published by").starts_with(&format!("{topic} is also published by /robot")));
+    }
+    assert_eq!(listener.take(), None);
+}
