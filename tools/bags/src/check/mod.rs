@@ -132,8 +132,9 @@ fn compressed_mcap(path: &Path, file: &File, packing: FileCompression, bytes: u6
     };
     // The checksum of the compression is at the end of the file.
     let is_checked = ending == Ending::Closed && packing.has_checksum(file).map_err(at("read", path))?;
-    let lacks_checksums =
-        follower.messages() > 0 && !is_checked && !chunks_have_checksums(file, packing).map_err(at("read", path))?;
+    let lacks_checksums = follower.messages() > 0
+        && !is_checked
+        && !chunks_have_checksums(path, file, packing).map_err(at("read", path))?;
     let mut index = follower.into_topics();
     index.counts = counted.counts;
     index.times = counted.times;
@@ -141,8 +142,8 @@ fn compressed_mcap(path: &Path, file: &File, packing: FileCompression, bytes: u6
 }
 
 /// Checks only the first chunk, because writers give a checksum either to all chunks or to none.
-fn chunks_have_checksums(file: &File, packing: FileCompression) -> io::Result<bool> {
-    let mut records = unpacked(file, packing)?;
+fn chunks_have_checksums(path: &Path, file: &File, packing: FileCompression) -> io::Result<bool> {
+    let mut records = unpacked(path, file, packing)?;
     let mut skipped = mcap::MAGIC.len() as u64;
     loop {
         io::copy(&mut records.by_ref().take(skipped), &mut io::sink())?;

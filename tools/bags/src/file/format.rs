@@ -42,12 +42,12 @@ const SQLITE: &[u8; 16] = b"SQLite format 3\0";
 /// # Errors
 /// The file has another format. The error names the format if it is known, and says what to do.
 pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<FileCompression>)> {
-    let packing = FileCompression::of(file).map_err(at("read", path))?;
+    let packing = FileCompression::of(path, file).map_err(at("read", path))?;
     let mut first = vec![0; SQLITE.len()];
     match packing {
         Some(packing) => {
             first.clear();
-            let read = packed::unpacked(file, packing).and_then(|from| from.take(16).read_to_end(&mut first));
+            let read = packed::unpacked(path, file, packing).and_then(|from| from.take(16).read_to_end(&mut first));
             // Another decompression error is ignored here. A later read reports it with more context.
             if read.is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof) {
                 let what =

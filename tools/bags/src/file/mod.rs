@@ -18,6 +18,7 @@ pub(crate) mod fs;
 pub(crate) mod histories;
 pub(crate) mod index;
 pub(crate) mod items;
+mod open_frame;
 pub(crate) mod packed;
 pub(crate) mod records;
 pub(crate) mod sender;

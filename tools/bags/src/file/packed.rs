@@ -1,13 +1,15 @@
 //! Decompresses files that were compressed as a whole (*packed*), and messages that were compressed one by one.
 
 use super::frame::decompressed;
+use super::open_frame;
 use flate2::read::MultiGzDecoder;
 use std::fs::File;
 use std::io::{Error, Read, Result};
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 /// The magic number of a zstd frame. A CDR message never begins with these bytes.
-const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+pub(super) const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// This bit of the byte after the magic number shows that a zstd frame ends with a checksum.
 const ZSTD_CHECKSUM_FLAG: u8 = 1 << 2;
@@ -25,12 +27,12 @@ pub enum FileCompression {
 
 impl FileCompression {
     /// Detects the compression from the file's first bytes. `None`: the file is not compressed as a whole.
-    pub(crate) fn of(file: &File) -> Result<Option<FileCompression>> {
+    pub(crate) fn of(path: &Path, file: &File) -> Result<Option<FileCompression>> {
         let mut first = [0; 4];
         let size = file.read_at(&mut first, 0)?;
         Ok(match &first[..size] {
             [0x1f, 0x8b, ..] => Some(FileCompression::Gzip),
-            begin => (begin == ZSTD).then_some(FileCompression::Zstd),
+            begin => (begin == ZSTD || open_frame::is_continuation(path, file)).then_some(FileCompression::Zstd),
         })
     }
 
@@ -41,7 +43,7 @@ impl FileCompression {
         }
         let mut flags = [0];
         file.read_exact_at(&mut flags, ZSTD.len() as u64)?;
-        Ok(flags[0] & ZSTD_CHECKSUM_FLAG != 0)
+        Ok(has_zstd_header(file) && flags[0] & ZSTD_CHECKSUM_FLAG != 0)
     }
 
     /// The name of the format.
@@ -53,17 +55,22 @@ impl FileCompression {
     }
 }
 
+pub(super) fn has_zstd_header(file: &File) -> bool {
+    let mut first = [0; ZSTD.len()];
+    file.read_exact_at(&mut first, 0).is_ok() && first == ZSTD
+}
+
 /// Whether `path` is a readable file that is compressed as a whole.
-pub(crate) fn is_packed(path: &std::path::Path) -> bool {
-    File::open(path).and_then(|file| FileCompression::of(&file)).is_ok_and(|found| found.is_some())
+pub(crate) fn is_packed(path: &Path) -> bool {
+    File::open(path).and_then(|file| FileCompression::of(path, &file)).is_ok_and(|found| found.is_some())
 }
 
 /// A reader that decompresses the file. If the file is truncated, reading fails with `UnexpectedEof`.
-pub(crate) fn unpacked(file: &File, packing: FileCompression) -> Result<Box<dyn Read + Send>> {
+pub(crate) fn unpacked(path: &Path, file: &File, packing: FileCompression) -> Result<Box<dyn Read + Send>> {
     let from = FromStart { file: file.try_clone()?, at: 0 };
     Ok(match packing {
         FileCompression::Gzip => Box::new(MultiGzDecoder::new(from)),
-        FileCompression::Zstd => Box::new(zstd::Decoder::new(from)?),
+        FileCompression::Zstd => Box::new(open_frame::Decoder::new(path, file.try_clone()?, from)?),
     })
 }
 

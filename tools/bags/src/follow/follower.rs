@@ -57,7 +57,7 @@ impl McapFollower {
         if found.len() >= mcap::MAGIC.len() as u64 && format::of(path, &file)?.0 != Storage::Mcap {
             return Err(Error::Foreign { path: path.to_owned(), what: "not an MCAP file, so it cannot be followed" });
         }
-        let growth = Growth::new(file).map_err(at("read", path))?;
+        let growth = Growth::new(path, file).map_err(at("read", path))?;
         Ok(McapFollower { path: path.to_owned(), growth, reader: MessageParser::new(), read: 0, messages: 0 })
     }
 

@@ -8,6 +8,7 @@ use mcap::records::{Header, Record, op};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 /// The size limit for the header record. A longer header was not written by shoal.
 const MAX_HEADER_BYTES: u64 = 4096;
@@ -37,8 +38,8 @@ pub(super) struct Growth {
 }
 
 impl Growth {
-    pub(super) fn new(file: File) -> Result<Growth> {
-        let packed = FileCompression::of(&file)?.map(|packing| unpacked(&file, packing)).transpose()?;
+    pub(super) fn new(path: &Path, file: File) -> Result<Growth> {
+        let packed = FileCompression::of(path, &file)?.map(|packing| unpacked(path, &file, packing)).transpose()?;
         // The length of a compressed file's contents is unknown until they have been read.
         let whole = if packed.is_some() { u64::MAX } else { 0 };
         Ok(Growth { file, packed, whole, is_closed: false, is_locked_by_writer: None, polls: PollCounts::default() })

@@ -27,13 +27,10 @@ impl Embedded {
         if !path.is_file() {
             return None;
         }
-        Embedded::of_file(&File::open(path).ok()?)
-    }
-
-    pub(crate) fn of_file(file: &File) -> Option<Embedded> {
-        match FileCompression::of(file).ok()? {
-            Some(packing) => in_stream(unpacked(file, packing).ok()?),
-            None => in_file(file),
+        let file = File::open(path).ok()?;
+        match FileCompression::of(path, &file).ok()? {
+            Some(packing) => in_stream(unpacked(path, &file, packing).ok()?),
+            None => in_file(&file),
         }
     }
 

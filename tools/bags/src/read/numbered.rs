@@ -49,8 +49,8 @@ pub(super) fn leading_entry(path: &Path, name: &str, key: &str) -> Option<String
         return None;
     }
     let file = File::open(path).ok()?;
-    let mut from: Box<dyn Read> = match FileCompression::of(&file).ok()? {
-        Some(packing) => unpacked(&file, packing).ok()?,
+    let mut from: Box<dyn Read> = match FileCompression::of(path, &file).ok()? {
+        Some(packing) => unpacked(path, &file, packing).ok()?,
         None => Box::new(file),
     };
     let mut magic = [0; mcap::MAGIC.len()];

@@ -40,7 +40,7 @@ pub(crate) struct Database {
 impl Database {
     pub(crate) fn open(path: &Path) -> Result<Database> {
         let file = File::open(path).map_err(at("open", path))?;
-        let packing = FileCompression::of(&file).map_err(at("read", path))?;
+        let packing = FileCompression::of(path, &file).map_err(at("read", path))?;
         let mut unpacked = packing.map(|packing| Unpacked::of(path, &file, packing)).transpose()?;
         let connection = match &mut unpacked {
             Some(unpacked) => unpacked.with_name(connect).map_err(at("open the unpacked copy of", path))?,

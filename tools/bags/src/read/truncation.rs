@@ -54,7 +54,7 @@ fn is_original(packed: &Path, copy: &Path) -> bool {
 /// begins with other bytes.
 fn bytes_after_copy(packed: &Path, copy: &Path) -> Option<u64> {
     let file = File::open(packed).ok()?;
-    let mut original = unpacked(&file, FileCompression::of(&file).ok()??).ok()?;
+    let mut original = unpacked(packed, &file, FileCompression::of(packed, &file).ok()??).ok()?;
     let mut copy = File::open(copy).ok()?;
     let mut copied = vec![0; BLOCK];
     let mut expected = vec![0; BLOCK];

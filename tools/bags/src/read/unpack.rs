@@ -75,7 +75,7 @@ impl Unpacked {
     }
 
     fn fill(mut self, path: &Path, packed: &File, packing: FileCompression) -> Result<Unpacked> {
-        let mut from = unpacked(packed, packing).map_err(at("read", path))?;
+        let mut from = unpacked(path, packed, packing).map_err(at("read", path))?;
         let mut buffer = vec![0; 1 << 20];
         loop {
             let size = match from.read(&mut buffer) {

@@ -127,8 +127,8 @@ fn correct_files(top: &mut Node, folder: &Path) {
         if theirs.is_none() && ours.is_file() && folder_of(&ours) == folder {
             *name = name_of(&ours, folder, version);
         }
-        let file = std::fs::File::open(theirs.unwrap_or(ours));
-        packings.extend(file.and_then(|file| FileCompression::of(&file)));
+        let path = theirs.unwrap_or(ours);
+        packings.extend(std::fs::File::open(&path).and_then(|file| FileCompression::of(&path, &file)));
     }
     top.set("relative_file_paths", Node::List(names));
     let is_by_file = top.at("compression_mode").text().eq_ignore_ascii_case("file");

@@ -22,6 +22,7 @@ mod journals;
 mod late_joiners;
 mod limits;
 mod names;
+mod open_frames;
 mod opening;
 mod options;
 mod overrides;
