@@ -12,11 +12,23 @@ use crate::read::gaps;
 use crate::read::listing::Listing;
 use crate::read::metadata::Metadata;
 use crate::record::losses::Losses;
+use crate::record::saved;
 use crate::repair::stock;
 use crate::topic::full_topic;
 use shoal_message::msg::full_type_name;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+
+/// Messages within fewer ns, such as the latched ones at the start of a recording, are a burst and have no rate.
+const MIN_SPAN_OF_RATE: u64 = 100_000_000;
+
+/// The intervals between the messages of a topic. Those between two files do not count, because a clock may have been
+/// set back there, or a snapshot may have ended.
+#[derive(Clone, Copy, Debug, Default)]
+struct Intervals {
+    count: u64,
+    nanoseconds: u64,
+}
 
 /// The summary of a bag.
 #[derive(Clone, Debug, Default)]
@@ -39,14 +51,25 @@ pub struct Info {
     pub has_open_file: bool,
     /// What the recorder could not store.
     pub losses: Losses,
+    /// What has made a black box save the bag, as in "because ...".
+    pub saved_because: Option<String>,
     /// Other remarks for the user, each as a sentence.
     pub notes: Vec<String>,
+    /// By the name and the type of the topic.
+    intervals: BTreeMap<(String, String), Intervals>,
 }
 
 impl Info {
     /// The messages of all topics.
     pub fn messages(&self) -> u64 {
         self.topics.iter().map(|topic| topic.messages).sum()
+    }
+
+    /// The messages per second from a topic's first message to its last one. `None`: the topic has only one burst, or
+    /// its counts are from `metadata.yaml`.
+    pub fn rate(&self, topic: &TopicContents) -> Option<f64> {
+        let Intervals { count, nanoseconds } = *self.intervals.get(&(topic.name.clone(), topic.type_name.clone()))?;
+        (nanoseconds >= MIN_SPAN_OF_RATE).then(|| count as f64 * 1e9 / nanoseconds as f64)
     }
 
     /// Adds the summary of one file, with the changes that `metadata.yaml` makes to its topics.
@@ -91,7 +114,14 @@ impl Info {
             let type_name = if topic.encoding == "cdr" { full_type_name(&topic.type_name) } else { topic.type_name };
             TopicContents { name: full_topic(&topic.name), type_name, ..topic }
         });
-        self.topics = TopicContents::joined(std::mem::take(&mut self.topics).into_iter().chain(full));
+        let new = TopicContents::joined(full);
+        for topic in &new {
+            let Some((first, last)) = topic.times else { continue };
+            let intervals = self.intervals.entry((topic.name.clone(), topic.type_name.clone())).or_default();
+            intervals.count += topic.messages.saturating_sub(1);
+            intervals.nanoseconds = intervals.nanoseconds.saturating_add(last - first);
+        }
+        self.topics = TopicContents::joined(std::mem::take(&mut self.topics).into_iter().chain(new));
     }
 
     /// Takes the counts and times from `metadata.yaml`.
@@ -127,6 +157,7 @@ fn listed_topics(metadata: &Metadata) -> impl Iterator<Item = TopicContents> + '
             name: text("name"),
             type_name: text("type"),
             messages: entry.at("message_count").text().parse().unwrap_or(0),
+            times: None,
             encoding: text("serialization_format"),
             type_hash: text("type_description_hash"),
             profiles: text("offered_qos_profiles"),
@@ -151,6 +182,7 @@ pub fn info(path: &Path) -> Result<Info> {
         faults: missing.collect(),
         notes: unlisted.collect(),
         losses: Losses::of_custom_data(bag.custom_data()),
+        saved_because: saved::because(bag.folder.as_deref(), bag.custom_data()),
         ..Info::default()
     };
     info.notes.extend(gaps::of_whole_bag(&bag, bag.custom_data(), &path.display().to_string()));

@@ -1,7 +1,7 @@
 //! The result of validating a file.
 
 use crate::file::format::Storage;
-use crate::file::index::Index;
+use crate::file::index::{Index, span};
 use crate::file::packed::FileCompression;
 use mcap::records::Channel;
 use std::collections::BTreeMap;
@@ -47,6 +47,8 @@ pub struct TopicContents {
     pub type_name: String,
     /// The number of readable messages.
     pub messages: u64,
+    /// The log times of the first and the last message. `None` also if only reading all messages would show them.
+    pub times: Option<(u64, u64)>,
     /// For example `cdr`.
     pub encoding: String,
     /// The type hash as the file has it; empty if it has none.
@@ -62,6 +64,7 @@ impl TopicContents {
             name: channel.topic.clone(),
             type_name: type_name.into(),
             messages,
+            times: None,
             encoding: channel.message_encoding.clone(),
             type_hash: stored("topic_type_hash"),
             profiles: stored("offered_qos_profiles"),
@@ -72,8 +75,12 @@ impl TopicContents {
     pub(crate) fn joined(topics: impl Iterator<Item = TopicContents>) -> Vec<TopicContents> {
         let mut joined: BTreeMap<_, TopicContents> = BTreeMap::new();
         for topic in topics {
-            let (key, messages) = ((topic.name.clone(), topic.type_name.clone()), topic.messages);
-            joined.entry(key).and_modify(|known| known.messages += messages).or_insert(topic);
+            let (key, messages, times) = ((topic.name.clone(), topic.type_name.clone()), topic.messages, topic.times);
+            let add = |known: &mut TopicContents| {
+                known.messages += messages;
+                known.times = span(known.times, times);
+            };
+            joined.entry(key).and_modify(add).or_insert(topic);
         }
         joined.into_values().collect()
     }
@@ -112,7 +119,8 @@ impl Contents {
     pub(crate) fn of_index(path: &Path, bytes: u64, index: &Index) -> Contents {
         let topics = index.channels.values().map(|channel| {
             let messages = index.counts.get(&channel.id).copied().unwrap_or_default();
-            TopicContents::of_channel(channel, index.topic(channel.id).1, messages)
+            let times = index.channel_times.0.get(&channel.id).copied();
+            TopicContents { times, ..TopicContents::of_channel(channel, index.topic(channel.id).1, messages) }
         });
         Contents {
             path: path.to_owned(),

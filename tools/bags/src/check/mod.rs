@@ -65,7 +65,7 @@ fn read(path: &Path, is_thorough: bool) -> Result<Contents> {
 }
 
 fn mcap_file(path: &Path, file: &File, bytes: u64, is_thorough: bool) -> Result<Contents> {
-    let index = if is_thorough { None } else { summary::read(file).map_err(at("read", path))? };
+    let index = if is_thorough { None } else { summary::read_with_channel_times(file).map_err(at("read", path))? };
     if let Some(index) = index.filter(|index| index.describes_all()) {
         return Ok(Contents::of_index(path, bytes, &index));
     }
@@ -138,6 +138,7 @@ fn compressed_mcap(path: &Path, file: &File, packing: FileCompression, bytes: u6
     let mut index = follower.into_topics();
     index.counts = counted.counts;
     index.times = counted.times;
+    index.channel_times = counted.channel_times;
     Ok(Contents { ending, lacks_checksums, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
 

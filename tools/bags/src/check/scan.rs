@@ -7,7 +7,7 @@ use super::contents::{Contents, Ending, Faults};
 use super::frame::{self, Auxiliary, BUFFER_SIZE, Inspection, SequentialReader};
 use super::summary::{self, Closing};
 use crate::file::frame::{Frame, chunk_header};
-use crate::file::index::{Index, span};
+use crate::file::index::{ChannelTimes, Index, span};
 use crate::file::items::{Item, Items, TOO_LARGE, check_size};
 use crate::file::records::{self, HEAD, MESSAGE_FIELDS, PRIVATE};
 use mcap::records::{ChunkHeader, ChunkIndex, Header, MessageHeader, Record, op};
@@ -332,6 +332,7 @@ impl<'a> Scan<'a> {
     fn count(&mut self, stats: &ChunkStats) {
         if let Some((first, last)) = stats.times {
             self.index.count(first, last, &stats.positions.counts());
+            self.index.channel_times.extend(&stats.channel_times);
         }
     }
 
@@ -421,11 +422,13 @@ pub(crate) struct ChunkStats {
     pub(crate) positions: MessagePositions,
     /// The log times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
+    channel_times: ChannelTimes,
 }
 
 impl ChunkStats {
     pub(crate) fn add(&mut self, message: &MessageHeader, at: u64) {
         self.positions.add(message.channel_id, message.log_time, at);
+        self.channel_times.add(message.channel_id, message.log_time);
         self.times = span(self.times, Some((message.log_time, message.log_time)));
     }
 }

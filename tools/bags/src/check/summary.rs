@@ -3,10 +3,11 @@
 use super::contents::Faults;
 use super::frame::{self, Inspection, checksum};
 use crate::file::frame::{Frame, head};
-use crate::file::index::Index;
+use crate::file::index::{ChannelTimes, Index};
 use crate::file::records::{HEAD, field_kinds};
 use crc32fast::Hasher;
-use mcap::records::{Record, op};
+use mcap::records::{ChunkIndex, Record, op};
+use std::cmp::Reverse;
 use std::fs::File;
 use std::io::Result;
 use std::os::unix::fs::FileExt;
@@ -16,12 +17,49 @@ const BEFORE_CRC: u64 = HEAD as u64 + 16;
 
 /// The topics of a closed file, with their message counts and times. `None`: the summary is missing or incomplete.
 pub(crate) fn read(file: &File) -> Result<Option<Index>> {
+    read_records(file, &[op::SCHEMA, op::CHANNEL, op::STATISTICS])
+}
+
+/// Like [`read`], and also finds the times of each channel, in the message indexes of its first and last chunks.
+pub(super) fn read_with_channel_times(file: &File) -> Result<Option<Index>> {
+    let wanted = [op::SCHEMA, op::CHANNEL, op::STATISTICS, op::CHUNK_INDEX];
+    let Some(mut index) = read_records(file, &wanted)? else { return Ok(None) };
+    let mut chunks = std::mem::take(&mut index.chunks);
+    chunks.sort_by_key(|chunk| chunk.message_start_time);
+    add_times(file, &chunks, &mut index.channel_times, |chunk, (first, _)| chunk.message_start_time < first)?;
+    chunks.sort_by_key(|chunk| Reverse(chunk.message_end_time));
+    add_times(file, &chunks, &mut index.channel_times, |chunk, (_, last)| chunk.message_end_time > last)?;
+    Ok(Some(index))
+}
+
+/// Reads a chunk's index of a channel if the chunk `may_widen` the times that are known of that channel.
+fn add_times(
+    file: &File,
+    chunks: &[ChunkIndex],
+    times: &mut ChannelTimes,
+    may_widen: fn(&ChunkIndex, (u64, u64)) -> bool,
+) -> Result<()> {
+    let length = file.metadata()?.len();
+    for chunk in chunks {
+        for (channel, offset) in &chunk.message_index_offsets {
+            if times.0.get(channel).is_none_or(|known| may_widen(chunk, *known))
+                && let Some(frame) = Frame::read(file, *offset, length)?
+                && let Some(Record::MessageIndex(index)) = frame.parse(file)?
+            {
+                index.records.iter().for_each(|entry| times.add(*channel, entry.log_time));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn read_records(file: &File, wanted: &[u8]) -> Result<Option<Index>> {
     let Some((footer, mut at)) = footer(file)? else { return Ok(None) };
     let (mut index, mut is_counted) = (Index::default(), false);
     while at < footer.start {
         let Inspection::Record(frame) = frame::inspect(file, at, footer.end)? else { return Ok(None) };
         at = frame.end;
-        if !matches!(frame.opcode, op::SCHEMA | op::CHANNEL | op::STATISTICS) {
+        if !wanted.contains(&frame.opcode) {
             continue;
         }
         match frame.parse(file)? {
@@ -29,6 +67,7 @@ pub(crate) fn read(file: &File) -> Result<Option<Index>> {
                 index.count(found.message_start_time, found.message_end_time, &found.channel_message_counts);
                 is_counted = index.messages() == found.message_count;
             }
+            Some(Record::ChunkIndex(chunk)) => index.chunks.push(chunk),
             record => {
                 if record.is_none_or(|record| index.describe(record).is_err()) {
                     return Ok(None);

@@ -15,6 +15,25 @@ const MAX_DESCRIPTION_BYTES: usize = 48 << 20;
 /// A schema: its name and encoding, and its text.
 pub(crate) type Schema = (SchemaHeader, Arc<[u8]>);
 
+/// The log times of the first and the last message of each channel.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ChannelTimes(pub(crate) BTreeMap<u16, (u64, u64)>);
+
+impl ChannelTimes {
+    pub(crate) fn add(&mut self, channel: u16, time: u64) {
+        let (first, last) = self.0.entry(channel).or_insert((time, time));
+        *first = time.min(*first);
+        *last = time.max(*last);
+    }
+
+    pub(crate) fn extend(&mut self, other: &ChannelTimes) {
+        for (channel, (first, last)) in &other.0 {
+            self.add(*channel, *first);
+            self.add(*channel, *last);
+        }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Index {
     pub(crate) schemas: BTreeMap<u16, Schema>,
@@ -25,6 +44,8 @@ pub(crate) struct Index {
     pub(crate) counts: BTreeMap<u16, u64>,
     /// The log times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
+    /// The same for each channel. The writer does not need them, and a summary does not have them.
+    pub(crate) channel_times: ChannelTimes,
     /// The total bytes of the schemas and channels that were added.
     described: usize,
 }
@@ -89,6 +110,7 @@ impl Index {
 
     pub(crate) fn count_one(&mut self, channel: u16, time: u64) {
         self.times = span(self.times, Some((time, time)));
+        self.channel_times.add(channel, time);
         *self.counts.entry(channel).or_default() += 1;
     }
 

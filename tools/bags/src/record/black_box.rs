@@ -69,8 +69,8 @@ struct Incident {
 }
 
 impl Incident {
-    fn now(reason: Reason, text: &str) -> Incident {
-        Incident { reason, text: text.into(), is_repetition: false, time: SystemTime::now() }
+    fn now(reason: Reason) -> Incident {
+        Incident { reason, text: reason.text().into(), is_repetition: false, time: SystemTime::now() }
     }
 }
 
@@ -146,7 +146,7 @@ impl BlackBox {
         for folder in [&self.folder].into_iter().chain(&self.memory) {
             // An ordinary recorder may be writing a bag of that name.
             let _claim = fs::claim_folder(&folder.join(CURRENT))?;
-            let incident = Incident::now(Reason::Crash, "the previous recorder did not end regularly");
+            let incident = Incident::now(Reason::Crash);
             crashes.extend(self.rename_current(folder, Incident { is_repetition, ..incident })?);
         }
         // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, the new crash bags,
@@ -304,7 +304,8 @@ impl BlackBox {
         self.reported = None;
         self.saved_for_deaths = Some(Instant::now());
         let nodes = self.deaths.take();
-        let incident = Incident::now(Reason::NodeDied, &describe_deaths(&nodes, &self.departures.recent()));
+        let text = describe_deaths(&nodes, &self.departures.recent());
+        let incident = Incident { text, ..Incident::now(Reason::NodeDied) };
         let cause = SaveCause::parse(&incident.text);
         let is_repetition = self.recent_deaths.has(&cause);
         // No thread waits for the result, and `save` has warned of a failure.
@@ -316,7 +317,7 @@ impl BlackBox {
 
     /// Saves the closed files of `bag` at the user's request.
     pub(super) fn save_on_request(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) -> Result<()> {
-        self.save(bag, Incident::now(Reason::Trigger, "it was requested"), on_event)
+        self.save(bag, Incident::now(Reason::Trigger), on_event)
     }
 
     fn save(&mut self, bag: &BagWriter, incident: Incident, on_event: OnEvent<'_>) -> Result<()> {
@@ -361,7 +362,7 @@ impl BlackBox {
     /// Saves `current` after a regular end, and returns its path on the disk.
     pub(super) fn close(self, on_event: OnEvent<'_>) -> Result<PathBuf> {
         let mut path = self.folder.clone();
-        let incident = Incident::now(Reason::Stop, "the recorder was stopped");
+        let incident = Incident::now(Reason::Stop);
         if let Some(job) = self.rename_current(self.working_folder(), incident)? {
             path.extend(job.bag.file_name());
             self.archive.add(job)?;

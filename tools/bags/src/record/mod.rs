@@ -22,7 +22,7 @@ mod ownership;
 mod queue;
 pub(crate) mod recorder;
 pub(crate) mod report;
-mod saved;
+pub(crate) mod saved;
 mod seen;
 mod senders;
 mod snapshot;

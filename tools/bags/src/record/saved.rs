@@ -2,10 +2,11 @@
 //!
 //! A *repetition* is an incident with the same cause as a recent one, as when a node keeps crashing and restarting.
 
-use super::cause::{REPETITION_PERIOD, SaveCause};
+use super::cause::{REPETITION_PERIOD, SAVED_BECAUSE, SaveCause};
 use super::ownership::is_unchanged;
 use super::report::{Event, OnEvent};
 use crate::error::{Result, at};
+use crate::topic::yaml::Node;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -40,6 +41,16 @@ impl Reason {
             Reason::Stop => "stop",
         }
     }
+
+    /// What has happened, as in "because ...".
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Reason::Crash => "the previous recorder did not end regularly",
+            Reason::NodeDied => "a node failed",
+            Reason::Trigger => "it was requested",
+            Reason::Stop => "the recorder was stopped",
+        }
+    }
 }
 
 /// A folder named `NUMBER_TIME_REASON`. The number gives the order, because a robot's clock may be wrong.
@@ -65,6 +76,14 @@ impl Saved {
     pub(super) fn is_recent(&self) -> bool {
         let age = self.path.metadata().and_then(|found| found.modified()).ok().and_then(|time| time.elapsed().ok());
         age.is_some_and(|age| age < REPETITION_PERIOD)
+    }
+}
+
+/// Why a black box has saved a bag. At a crash or a stop the bag is only renamed, so only its name has the reason.
+pub(crate) fn because(folder: Option<&Path>, custom_data: &Node) -> Option<String> {
+    match custom_data.at(SAVED_BECAUSE).text() {
+        "" => Some(Saved::parse(folder?.canonicalize().ok()?)?.reason.text().into()),
+        stored => Some(stored.into()),
     }
 }
 

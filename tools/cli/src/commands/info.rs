@@ -6,7 +6,7 @@ use crate::ros2_compat::StorageId;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use shoal_bags::{Info, TopicContents, info};
+use shoal_bags::{Info, info};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -80,11 +80,6 @@ fn duration(info: &Info) -> u64 {
     info.times.map_or(0, |(first, last)| last.saturating_sub(first))
 }
 
-/// Messages per second, over the whole bag.
-fn rate(info: &Info, topic: &TopicContents) -> Option<f64> {
-    (topic.messages > 1 && duration(info) > 0).then(|| topic.messages as f64 * 1e9 / duration(info) as f64)
-}
-
 fn format_time(time: u64) -> String {
     let local = Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_zoned_datetime(TimeZone::system());
     format!("{} ({}.{:09})", local.strftime("%Y-%m-%d %H:%M:%S%.3f %Z"), time / 1_000_000_000, time % 1_000_000_000)
@@ -97,6 +92,7 @@ fn facts(path: &Path, info: &Info, lists_files: bool) -> Vec<String> {
     let failed = info.losses.failed.iter().map(|(topic, reason)| ("not recorded", Some(format!("{topic}: {reason}"))));
     let facts = [
         ("bag", Some(path.display().to_string())),
+        ("saved", info.saved_because.as_ref().map(|reason| format!("because {reason}"))),
         ("storage", Some(info.storage.clone())),
         ("compression", info.compression.clone()),
         ("ROS", info.distribution.clone()),
@@ -123,7 +119,7 @@ fn topics(info: &Info) -> Vec<String> {
     columns.extend(has_losses.then_some(("LOST", Side::Right)));
     let mut table = Table::new(&columns, 0);
     for topic in &info.topics {
-        let rate = rate(info, topic).map_or("-".into(), |rate| {
+        let rate = info.rate(topic).map_or("-".into(), |rate| {
             if rate < 0.1 { format!("{rate:.3} Hz") } else { format!("{} Hz", number(rate)) }
         });
         let mut row = vec![topic.name.clone(), topic.type_name.clone(), topic.messages.to_string(), rate];
@@ -147,11 +143,12 @@ fn as_json(path: &Path, info: &Info) -> Value {
             "type": topic.type_name,
             "encoding": topic.encoding,
             "messages": topic.messages,
-            "per_second": rate(info, topic),
+            "per_second": info.rate(topic),
         })
     });
     json!({
         "bag": path.to_string_lossy(),
+        "saved_because": info.saved_because,
         "storage": info.storage,
         "compression": info.compression,
         "distribution": info.distribution,

@@ -4,7 +4,7 @@ use super::bag::numbers;
 use super::robot::{Commanded, Number, Robot, clock, latched, publish};
 use nix::sys::signal::Signal;
 use shoal_rmw::{Publisher, Qos};
-use shoal_test_support::until;
+use shoal_test_support::{mount, privileged, until};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -68,7 +68,7 @@ fn a_trigger_saves_a_bag_that_later_messages_do_not_change() {
     assert_eq!(saved.iter().map(|(reason, _)| reason).collect::<Vec<_>>(), ["trigger", "trigger", "stop"]);
     for ((_, bag), count) in saved.iter().zip(2..) {
         let bag = bag.to_str().expect("a plain name");
-        robot.says(&["validate", "--strict", bag]);
+        robot.says(&["validate", bag]);
         assert_eq!(robot.played("/scan", &[bag, "--rate", "1000"]), (0..count).collect::<Vec<_>>());
         assert_eq!(robot.played("/map", &[bag, "--rate", "1000"]), [7]);
     }
@@ -192,10 +192,9 @@ fn a_missing_file_is_reported_and_the_rest_is_saved() {
     std::fs::remove_file(robot.bag().join("current/current_0.mcap")).expect("it is there");
     recorder.stop();
     assert_eq!(recorder.said().iter().filter(|line| line.contains(".mcap is gone")).count(), 2);
-    for ((_, bag), (expected, strict_status)) in saved(&robot)[2..].iter().zip([(vec![0, 2], 1), (vec![2], 0)]) {
+    for ((_, bag), (expected, status)) in saved(&robot)[2..].iter().zip([(vec![0, 2], 1), (vec![2], 0)]) {
         let path = bag.to_str().expect("a plain name");
-        robot.says(&["validate", path]);
-        assert_eq!(robot.run(&["validate", "--strict", path]).0, Some(strict_status), "only a gap fails");
+        assert_eq!(robot.run(&["validate", path]).0, Some(status), "only a gap fails");
         assert_eq!(numbers_in(bag, "/t"), expected);
     }
 }
@@ -232,4 +231,71 @@ fn a_second_recorder_leaves_a_running_black_box_alone() {
     assert!(status == Some(2) && said.contains("another recorder writes the black box"), "{said}");
     assert_eq!(saved(&robot), []);
     recorder.finish();
+}
+
+#[test]
+fn requested_bags_stay_unless_their_number_is_limited() {
+    let robot = Robot::new();
+    let mut recorder = robot.record_on_command(&["--black-box", "1000"]);
+    for _ in 0..5 {
+        recorder.ask("snapshot");
+    }
+    recorder.finish();
+    assert_eq!(saved(&robot).iter().filter(|(reason, _)| reason == "trigger").count(), 5);
+}
+
+#[test]
+fn requests_leave_room_on_the_disk_for_the_recording_and_for_a_failure() {
+    privileged(|| {
+        let robot = Robot::new();
+        std::fs::create_dir(robot.bag()).expect("a folder");
+        mount("tmpfs", &robot.bag(), 0, "size=8m").expect("a disk");
+        let publisher = robot.publisher("/t", Qos::default());
+        let recorder = robot.record_on_command(&["--black-box", "1000", "--black-box-size=2M", "--min-free=1M"]);
+        let answers: Vec<_> = (0..12)
+            .map(|number| {
+                publisher.publish(&Number(number, 1 << 20)).expect("publishing works");
+                recorder.answer_to("snapshot")
+            })
+            .collect();
+        let granted = answers.iter().take_while(|answer| answer.contains("ready")).count();
+        assert!(granted > 3 && answers[11].contains("was not saved: the disk"), "{answers:?}");
+        recorder.0.signal(Signal::SIGURG as i32);
+        until("a bag for the failure", || saved(&robot).len() == granted + 1);
+        kill(recorder);
+    });
+}
+
+#[test]
+fn files_expire_although_each_one_ends_with_a_failure() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut recorder = robot.record_on_command(&["/scan", "--black-box", "150", "--use-sim-time"]);
+    for number in 0..4 {
+        publish(&time, 100 * number + 100..100 * number + 101);
+        publish(&scan, number..number + 1);
+        recorder.ask("join");
+        let before = saved(&robot).pop();
+        recorder.0.signal(Signal::SIGURG as i32);
+        until("a saved bag", || saved(&robot).pop() != before);
+    }
+    assert_eq!(numbers_in(&saved(&robot).pop().expect("a bag").1, "/scan"), [2, 3]);
+    recorder.finish();
+}
+
+#[test]
+fn info_shows_why_a_bag_was_saved() {
+    let robot = Robot::new();
+    let mut recorder = robot.record_on_command(&["--black-box", "1000"]);
+    recorder.ask("snapshot");
+    kill(recorder);
+    robot.record_on_command(&["--black-box", "1000"]).finish();
+    let reasons = ["it was requested", "the previous recorder did not end regularly", "the recorder was stopped"];
+    assert_eq!(saved(&robot).len(), reasons.len());
+    for ((_, bag), reason) in saved(&robot).iter().zip(reasons) {
+        let bag = bag.to_str().expect("a plain name");
+        assert!(robot.says(&["info", bag]).contains(&format!("because {reason}")), "{bag}");
+        assert!(robot.says(&["info", "--json", bag]).contains(&format!(r#""saved_because":"{reason}""#)), "{bag}");
+    }
 }

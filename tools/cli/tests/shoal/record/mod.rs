@@ -29,6 +29,7 @@ mod overrides;
 mod passive;
 mod pausing;
 mod playing;
+mod rates;
 mod repairing;
 mod robot;
 mod services;
