@@ -12,6 +12,8 @@ use crate::file::records::{HEAD, MESSAGE_FIELDS, PRIVATE, field_kinds, fits};
 use binrw::BinReaderExt;
 use crc32fast::Hasher;
 use mcap::records::{AttachmentHeader, AttachmentIndex, MetadataIndex, Record, op};
+use nix::errno::Errno;
+use nix::unistd::{Whence, lseek};
 use std::fs::File;
 use std::io::{Cursor, Read, Result, Take};
 use std::os::unix::fs::FileExt;
@@ -161,17 +163,26 @@ pub(crate) fn find(file: &File, mut at: u64, length: u64) -> Result<u64> {
     Ok(length)
 }
 
+/// Whether a file of `length` bytes has only zeros from `at` on. Holes are not read.
 pub(crate) fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
+    static ZEROS: [u8; BUFFER_SIZE] = [0; BUFFER_SIZE];
     let mut buffer = vec![0; BUFFER_SIZE];
-    while at < length {
+    loop {
+        match lseek(file, at as i64, Whence::SeekData) {
+            Ok(data) => at = data as u64,
+            Err(Errno::ENXIO) => return Ok(true),
+            Err(error) => return Err(error.into()),
+        }
+        if at >= length {
+            return Ok(true);
+        }
         let size = buffer.len().min((length - at) as usize);
         file.read_exact_at(&mut buffer[..size], at)?;
-        if buffer[..size].iter().any(|byte| *byte != 0) {
+        if buffer[..size] != ZEROS[..size] {
             return Ok(false);
         }
         at += size as u64;
     }
-    Ok(true)
 }
 
 pub(crate) struct SequentialReader<'a> {

@@ -130,6 +130,10 @@ impl<'a> Scan<'a> {
         }
         self.file.read_exact_at(&mut magic, 0)?;
         let has_magic = magic == mcap::MAGIC;
+        // Searching a file of another kind for records would take long.
+        if !has_magic && Frame::read(self.file, start, self.length)?.is_none_or(|frame| frame.opcode != op::HEADER) {
+            return Ok(false);
+        }
         let found = match frame::inspect(self.file, start, self.length)? {
             Inspection::Record(frame) => Some((frame, Frame { opcode: op::HEADER, ..frame }.parse(self.file)?)),
             Inspection::Truncated(_) => return Ok(false),

@@ -121,3 +121,21 @@ fn a_chunk_that_only_claims_more_than_1_gb_is_damage() {
         assert!(status == Some(1) && said.contains(text), "{command}: {said}");
     }
 }
+
+#[test]
+fn a_huge_file_of_zeros_is_refused_without_being_read() {
+    let robot = Robot::new();
+    let file = std::fs::File::create(robot.folder.join("x.mcap"));
+    file.and_then(|file| file.set_len(3 << 30)).expect("a file that takes no room");
+    for command in ["info", "validate", "repair", "play", "tail"] {
+        for path in ["x.mcap", "."] {
+            // A shell's counters include those of the children that it has waited for.
+            let counting = ["sh", "-c", "\"$0\" \"$@\" 2>&1; echo status $?; cat /proc/$$/io"];
+            let mut shoal = shoal_test_support::through(&counting, &robot.shoal(&[command, path]));
+            let said = shoal_test_support::run(shoal.current_dir(&robot.folder));
+            let read = said.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse::<u64>().ok());
+            assert!(said.contains("only zeros") && said.contains("status 2"), "{command} {path}: {said}");
+            assert!(read.expect("a count") < 64 << 20, "{command} {path}: {said}");
+        }
+    }
+}
