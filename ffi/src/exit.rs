@@ -16,7 +16,7 @@ use shoal_rmw::{Context, FailureReport, ForkSafe};
 use crate::handle::ContextData;
 use crate::programs::rclpy::{handles_keyboard_interrupt, report_failure_of_worker};
 use crate::programs::signal_handler;
-use crate::programs::signal_thread::Candidates;
+use crate::programs::signal_thread::{self, Candidates};
 
 static MEMBERSHIPS: Mutex<Memberships> =
     Mutex::new(Memberships { contexts: Vec::new(), pid: 0, reports: Vec::new(), signal_threads: None });
@@ -65,6 +65,10 @@ pub fn watch(context: &Arc<ContextData>) {
     }
     report_failure_of_worker(handle_status);
     signal_handler::record_signal_mask();
+    // A process that ends with `_exit` reports nothing, so a black box asks the kernel for its status.
+    if let Ok(joined) = context.context() {
+        joined.registry().count_exit_status();
+    }
     WAS_INTERRUPTED.store(false, Ordering::Relaxed);
     // Declared first, to be dropped after the locks: in a forked child, that may destroy a context of the parent.
     let mut finalized = Vec::new();
@@ -113,10 +117,13 @@ pub fn record_node(context: &Context, name: &str, namespace: &str) {
     reports.truncate(MAX_REPORTS);
 }
 
-/// Records that Python code shuts a context down.
-pub fn on_python_shutdown() {
-    if handles_keyboard_interrupt() {
-        WAS_INTERRUPTED.store(true, Ordering::Relaxed);
+/// Call this before a shutdown ends the waits, after which the process may exit at once. Takes no lock.
+pub fn on_shutdown(context: &Context) {
+    let is_interrupted = handles_keyboard_interrupt();
+    WAS_INTERRUPTED.fetch_or(is_interrupted, Ordering::Relaxed);
+    // Any thread but the main one may be a signal thread. Only the exit handler can narrow that down.
+    if is_interrupted || !signal_thread::is_main_thread() {
+        context.registry().record_stop_request();
     }
 }
 

@@ -10,9 +10,7 @@ use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{Found, Graph};
 use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
-use crate::layout::{
-    BLOCK, ContextEntry, ContextState, KnownSlot, Map, SlotWords, effective_uid, open_process, random_u64,
-};
+use crate::layout::{BLOCK, ContextEntry, ContextState, KnownSlot, Map, SlotWords, effective_uid, random_u64};
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::matching::hash::TopicHash;
 use crate::matching::scope::Scope;
@@ -349,9 +347,19 @@ impl Registry {
         if entry.pid_namespace(ctx_id)? != self.entry()?.pid_namespace(self.id)? {
             return None;
         }
-        let process = Process(open_process(entry.process().0).ok()?);
+        let process = Process::open(entry.process().0).ok()?;
         // Check this last: if the context is still alive, its PID was not reused before the handle was opened.
         (process.status().is_ok() && self.context_alive(ctx, ctx_id)).then_some(process)
+    }
+
+    /// Whether a running context has [declared](Self::count_exit_status) that its exit status counts.
+    pub fn counts_exit_status(&self, ctx: u16, ctx_id: u64) -> bool {
+        self.map.context(usize::from(ctx)).is_some_and(|entry| entry.status_counts(ctx_id))
+    }
+
+    /// Whether a context was [asked to stop](Self::record_stop_request). This stays readable for a while after its end.
+    pub fn was_asked_to_stop(&self, ctx: u16, ctx_id: u64) -> bool {
+        self.map.context(usize::from(ctx)).is_some_and(|entry| entry.was_asked_to_stop(ctx_id))
     }
 
     /// Counts the dead node in this slot, unless it is hidden or stands for a node of another computer.

@@ -68,10 +68,22 @@ def exception_in_executor_thread() -> None:
     rclpy.spin(node, MultiThreadedExecutor(2))
 
 
-def status_after_shutdown(status: int) -> None:
+def status_after_shutdown(status: int, end: Callable[[int], object] = sys.exit) -> None:
     start().destroy_node()
     rclpy.shutdown()
-    sys.exit(status)
+    end(status)
+
+
+def immediate_exit_without_node() -> None:
+    start().destroy_node()
+    os._exit(1)
+
+
+def immediate_exit_after(number: int) -> None:
+    try:
+        spin_and_clean_up(send(number))
+    finally:
+        os._exit(1)
 
 
 def status_after_shutdown_by_worker() -> None:
@@ -148,6 +160,10 @@ ENDS: dict[str, Callable[[], object]] = {
     "ctrl_c_and_status": lambda: ctrl_c_before_signal_thread(130),
     "terminated": lambda: spin(start(), send(signal.SIGTERM)),
     "immediate_success": lambda: spin(start(), lambda: os._exit(0)),
+    "immediate_exit_after_shutdown": lambda: status_after_shutdown(1, os._exit),
+    "immediate_exit_without_node": immediate_exit_without_node,
+    "immediate_exit_after_ctrl_c": lambda: immediate_exit_after(signal.SIGINT),
+    "immediate_exit_after_sigterm": lambda: immediate_exit_after(signal.SIGTERM),
     "exit_in_handler_of_c": exit_in_handler_of_c,
     "exception_in_child_without_node": lambda: in_child(fail_after_destroying_node),
     "child_handles_exception": lambda: in_child(handle_exception),

@@ -104,11 +104,11 @@ fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let grace = data.entities.grace.left(Deadline::now());
     let end_of_waits = data.shutdown.begin(grace);
     let context = data.context()?;
+    exit::on_shutdown(&context);
     context.shutdown_ending_waits_at(end_of_waits)?;
     if rclpy::holds_interpreter_lock() {
         // Python code is calling, so this is not a signal handler, and cleaning up is safe. Do it now, because rclpy
         // finalizes a context late, and a worker of `multiprocessing` never does.
-        exit::on_python_shutdown();
         context.log_losses();
         data.entities.end_if_without_nodes();
     }

@@ -91,6 +91,10 @@ impl Candidates {
     }
 }
 
+pub fn is_main_thread() -> bool {
+    this_thread() as u32 == std::process::id()
+}
+
 fn this_thread() -> libc::pid_t {
     // SAFETY: gettid takes no argument and cannot fail.
     unsafe { libc::syscall(libc::SYS_gettid) as libc::pid_t }

@@ -15,6 +15,8 @@
 //!       116        ctx_id again, once the process exits with status 0
 //!       117        low half of ctx_id:32 | inode number of the process's PID namespace:32
 //!       118        the newest invitation to read ahead (any publisher may write it)
+//!       119        ctx_id again, if the process fails with its exit status
+//!       120        ctx_id again, once the process is asked to stop
 //! ```
 //! Only the process that has locked the context's life byte (see `liveness`) changes the entry: the context itself, or
 //! its reaper. The words that are marked above as written by others are the exceptions.
@@ -52,6 +54,8 @@ const REAPED: usize = VERSION + 1;
 const SUCCEEDED: usize = REAPED + 1;
 const PID_NAMESPACE: usize = SUCCEEDED + 1;
 const INVITATION: usize = PID_NAMESPACE + 1;
+const STATUS_COUNTS: usize = INVITATION + 1;
+const ASKED_TO_STOP: usize = STATUS_COUNTS + 1;
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -192,6 +196,23 @@ impl<'a> ContextEntry<'a> {
     /// kernel, so it sees everything that the process stored before.
     pub(crate) fn has_succeeded(&self) -> bool {
         self.0[SUCCEEDED].load(Ordering::Relaxed) == self.id()
+    }
+
+    pub(crate) fn set_status_counts(&self) {
+        self.0[STATUS_COUNTS].store(self.id(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn status_counts(&self, id: u64) -> bool {
+        self.0[STATUS_COUNTS].load(Ordering::Relaxed) == id
+    }
+
+    pub(crate) fn set_asked_to_stop(&self) {
+        self.0[ASKED_TO_STOP].store(self.id(), Ordering::Relaxed);
+    }
+
+    /// The word outlasts the context `id`, until a later owner of the entry is asked to stop.
+    pub(crate) fn was_asked_to_stop(&self, id: u64) -> bool {
+        self.0[ASKED_TO_STOP].load(Ordering::Relaxed) == id
     }
 
     /// Fills everything but the state. The caller has set CLAIMED. Returns false if the enclave name does not fit.

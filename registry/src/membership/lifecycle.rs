@@ -120,6 +120,21 @@ impl Registry {
         }
     }
 
+    /// Declares that an exit status other than 0 means that this context's nodes have failed. Call this before the
+    /// first node.
+    pub fn count_exit_status(&self) {
+        if let Some(entry) = self.entry() {
+            entry.set_status_counts();
+        }
+    }
+
+    /// Records that the process was asked to stop, so that its exit status no longer counts. Takes no lock.
+    pub fn record_stop_request(&self) {
+        if let Some(entry) = self.entry().filter(|_| !self.is_forked()) {
+            entry.set_asked_to_stop();
+        }
+    }
+
     /// Records a node as failed, as if its process had been killed: the node counts among the
     /// [`deaths`](crate::Graph::deaths), and a free slot has its name. The graph never shows the node. If this process
     /// is killed on the way, its reaper does the same.

@@ -299,7 +299,9 @@ def a_black_box_is_saved_for_each_way_of_failing_and_for_no_clean_end(t: Trial) 
 def a_black_box_asks_the_kernel_how_a_process_has_ended_without_exit_handlers(t: Trial) -> None:
     if not old_kernel.reports_exit_status():
         raise Skip("only Linux 6.15 and newer reports the exit status of another process")
-    at_start = check_ends(t, ["immediate_success", "child_returns"], ["abort_after_shutdown"])
+    clean = ["immediate_success", "child_returns", "immediate_exit_after_ctrl_c", "immediate_exit_after_sigterm"]
+    failures = ["abort_after_shutdown", "immediate_exit_after_shutdown", "immediate_exit_without_node"]
+    at_start = check_ends(t, clean, failures)
     t.check("kernel" not in at_start, f"the recorder warns without a reason: {at_start}")
 
 

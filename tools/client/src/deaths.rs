@@ -2,7 +2,8 @@
 //!
 //! A process that calls `exit` reports its status itself: see [`Context::record_successful_exit`] and
 //! [`FailureReport`](shoal_rmw::FailureReport). A signal or `_exit` leaves no time for that. Such a process counts as
-//! failed if its context was not shut down, unless the kernel reports its exit status.
+//! failed if its context was not shut down, unless the kernel reports its exit status. A status that the kernel reports
+//! counts also after a shutdown, unless the process was asked to stop.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::os::unix::process::ExitStatusExt;
@@ -44,6 +45,18 @@ struct Member {
     /// The slots of all its entities. Each shows the death until another entity reuses the slot.
     slots: Vec<SlotId>,
     process: Option<Arc<Process>>,
+    /// An exit status other than 0 would be a failure that is not known yet.
+    counts_status: bool,
+}
+
+impl Member {
+    fn pid(&self) -> Option<u32> {
+        self.process.as_ref().map(|process| process.id())
+    }
+
+    fn has_failed(&self, status: ExitStatus) -> bool {
+        is_crash(status) || (self.counts_status && status.code().is_some_and(|code| code != 0))
+    }
 }
 
 struct Death {
@@ -88,6 +101,11 @@ impl Deaths {
         }
         dead.retain(|(slot, _)| self.found.insert(*slot));
         self.found.retain(|slot| registry.endings().entity_state(*slot) != EntityState::Left);
+        // A process that has reported its failure must not count again when the kernel reports its status.
+        for member in &mut self.departed {
+            let is_dead = |node: &Detail| dead.iter().any(|(_, death)| death.node == node.full_name());
+            member.counts_status &= !member.nodes.iter().any(is_dead);
+        }
         // A reaper counts a node before it marks the node's slot, so only a later check might find its name.
         let count = registry.graph().deaths();
         let Some(before) = self.counted.replace(count) else { return Ok(()) };
@@ -122,6 +140,7 @@ impl Deaths {
         for (id, member) in std::mem::replace(&mut self.known, living) {
             if let Some(current) = self.known.get_mut(&id) {
                 current.process = member.process;
+                current.counts_status = member.counts_status;
                 if current.nodes.is_empty() {
                     current.nodes = member.nodes;
                 }
@@ -149,6 +168,7 @@ impl Deaths {
         for member in self.known.values_mut().filter(|member| member.process.is_none()) {
             let Some(node) = member.nodes.first() else { continue };
             if count < MAX_PROCESSES {
+                member.counts_status = registry.counts_exit_status(node.ctx, node.ctx_id);
                 member.process = registry.process_of(node.ctx, node.ctx_id).map(Arc::new);
             }
             if member.process.is_some() {
@@ -160,18 +180,34 @@ impl Deaths {
         self.departed.drain(..(self.departed.len() + count).saturating_sub(MAX_PROCESSES));
     }
 
-    /// Asks the kernel about the processes that are no longer in the graph. Adds those that have crashed after their
-    /// shutdown, and withdraws the deaths of those that have ended with `_exit(0)`. No change of the graph shows either.
-    pub fn check_processes(&mut self) {
+    /// Asks the kernel about the processes that are no longer in the graph. Adds those that have failed after their
+    /// shutdown, and withdraws the deaths of those that have ended with `_exit(0)`. The graph shows neither.
+    pub fn check_processes(&mut self, context: &Context) {
         self.deaths.retain(|death| !death.has_exited_successfully());
-        self.departed.retain(|member| match member.process.as_ref().map(|process| process.status()) {
-            Some(Ok(None)) => true,
-            Some(Ok(Some(status))) if is_crash(status) => {
-                self.deaths.extend(member.nodes.iter().map(|node| Death::of(node, None)));
-                false
+        let status_of = |member: &Member| member.process.as_ref().map(|process| process.status());
+        let statuses: Vec<_> = self.departed.iter().map(status_of).collect();
+        // Only now, because a process records the request before it ends.
+        self.excuse_stopped_processes(context.registry());
+        for (member, status) in std::mem::take(&mut self.departed).into_iter().zip(statuses) {
+            match status {
+                Some(Ok(None)) => self.departed.push(member),
+                Some(Ok(Some(status))) if member.has_failed(status) => {
+                    self.deaths.extend(member.nodes.iter().map(|node| Death::of(node, None)));
+                }
+                _ => {}
             }
-            _ => false,
-        });
+        }
+    }
+
+    /// A request to stop one context explains the exit status for all contexts of the process.
+    fn excuse_stopped_processes(&mut self, registry: &Registry) {
+        let was_stopped = |member: &&Member| {
+            member.nodes.first().is_some_and(|node| registry.was_asked_to_stop(node.ctx, node.ctx_id))
+        };
+        let stopped: Vec<_> = self.known.values().chain(&self.departed).filter(was_stopped).map(Member::pid).collect();
+        for member in self.known.values_mut().chain(&mut self.departed) {
+            member.counts_status &= !stopped.contains(&member.pid());
+        }
     }
 
     /// Whether the kernel is known not to report how a process has ended.

@@ -149,9 +149,13 @@ impl BlackBox {
             let incident = Incident::now(Reason::Crash);
             crashes.extend(self.rename_current(folder, Incident { is_repetition, ..incident })?);
         }
-        // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, the new crash bags,
+        // Repeated restarts with a failing disk must not fill the memory. Keep the oldest bags, the newest crash bag,
         // and what the user wants.
-        let is_automatic = |bag: &Saved| bag.reason != Reason::Trigger && is_unchanged(&bag.path);
+        let newest_crash = waiting.iter().rfind(|bag| bag.reason == Reason::Crash && crashes.is_empty());
+        let newest_crash = newest_crash.map(|bag| bag.path.clone());
+        let is_automatic = |bag: &Saved| {
+            bag.reason != Reason::Trigger && newest_crash.as_ref() != Some(&bag.path) && is_unchanged(&bag.path)
+        };
         let room = MAX_WAITING - crashes.len();
         while waiting.len() > room
             && let Some(newest) = waiting.iter().rposition(is_automatic)
@@ -263,7 +267,7 @@ impl BlackBox {
             Deaths::sweep(context)?;
             self.watch_graph(context)?;
         }
-        self.deaths.check_processes();
+        self.deaths.check_processes(context);
         // A supervisor has reported a failed node, without its name. The node may have left the graph cleanly.
         if requests.node_failed {
             self.reported.get_or_insert_with(Instant::now);
