@@ -210,3 +210,10 @@ def attachments(path: Path) -> list[bytes]:
 
 def has_time_of(chunk: ChunkIndex, message: Message) -> bool:
     return bool(chunk.message_start_time <= message.time <= chunk.message_end_time)
+
+
+def has_checksum(path: Path, chunk: ChunkIndex) -> bool:
+    with path.open("rb") as file:
+        # The opcode, the length, two times and a size come first.
+        file.seek(chunk.chunk_start_offset + 33)
+        return any(file.read(4))

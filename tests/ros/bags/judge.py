@@ -1,5 +1,6 @@
 """Each message of a bag is equal to the original or is counted, and the work follows what was asked for."""
 import collections
+import os
 import random
 import shutil
 from pathlib import Path
@@ -7,6 +8,7 @@ from pathlib import Path
 from rosbags.rosbag2 import ReaderError
 
 from . import files
+from .belongings import Belongings, versions
 from .files import Files, Found
 from .plan import BEGIN, LENGTH, REWRITES, SECOND, Message, Plan, Topic, played_from
 from .running import Ended, Playback, play_and_record, run
@@ -56,8 +58,13 @@ def bytes_to_play(bag: Files, start: int) -> int:
         if path.suffix == ".mcap":
             chunks = files.chunks(path)
             skipped = [chunk for chunk in chunks if not any(files.has_time_of(chunk, message) for message in of_bag)]
+            # In the MCAP specification, the checksum of the data section covers all chunks of a file at once.
+            if len(skipped) < len(chunks) and not files.has_checksum(path, chunks[0]):
+                job += path.stat().st_size
             job += path.stat().st_size - sum(chunk.chunk_length + chunk.message_index_length for chunk in skipped)
             continue
+        # In SQLite's file format, the schema, the topics, the messages and their index each take at least one page.
+        job += 4 * SQLITE_PAGE - BYTES_PER_FILE
         # rosbag2_storage_sqlite3 indexes only the time, so each file is searched for its own newest latched messages.
         job += bytes_of(needed(messages)) + SQLITE_INDEX_ENTRY * len(messages)
         if any(message.topic.history for message in of_bag):
@@ -85,6 +92,7 @@ class Judge:
         self.bag = folder / "drive"
         self.originals = {files.contents(message): message for message in plan.messages}
         self.wrong: list[str] = []
+        self.belongings: list[Belongings] = []
         #: The largest multiple of its job that each command has taken.
         self.multiples: dict[str, float] = {}
 
@@ -101,14 +109,23 @@ class Judge:
         original = self.originals.get(found.data)
         return original if original and original.topic.name == found.topic else None
 
+    def add_belongings(self, folder: Path, recordings: list[Path]) -> None:
+        if self.plan.has_belongings:
+            self.belongings.append(Belongings(folder, recordings, (folder / "metadata.yaml").exists()))
+
     def judge(self) -> None:
         bag = files.write(self.bag, self.plan)
-        if self.plan.damage:
-            special = {"fewer messages": self.judge_fewer_messages, "attachment": self.judge_attachment,
-                       "only zeros": self.judge_only_zeros, "all missing": self.judge_all_missing,
-                       **dict.fromkeys(REWRITES, self.judge_rewritten)}
-            special.get(self.plan.damage, self.judge_damaged)(bag)
-            return
+        self.add_belongings(self.bag, list(bag))
+        special = {"": self.judge_whole, "fewer messages": self.judge_fewer_messages,
+                   "attachment": self.judge_attachment, "only zeros": self.judge_only_zeros,
+                   "all missing": self.judge_all_missing, "running writer": self.judge_running_writer,
+                   **dict.fromkeys(REWRITES, self.judge_rewritten)}
+        special.get(self.plan.damage, self.judge_damaged)(bag)
+        for belongings in self.belongings:
+            self.check(not belongings.lost(), f"{belongings.folder.name} has lost {belongings.lost()}")
+
+    def judge_whole(self, bag: Files) -> None:
+        before = versions(self.bag)
         self.judge_info(bag)
         lacks_checksums = self.plan.storage == "sqlite3" or not self.plan.has_chunk_checksums
         is_admitted = "no checksums" in run("validate", next(iter(bag))).text
@@ -119,6 +136,27 @@ class Judge:
         # As in rosbag2, a paused recorder drops messages. So a split may lack a latched one that was replaced then.
         if times and self.plan.recorder != "pauses":
             self.judge_playback(recorded, self.draw.choice(times[len(times) // 2:]), 4, "early", [])
+        if self.plan.has_metadata:
+            self.repair()
+        self.check(versions(self.bag) == before, "a tool has changed a whole bag")
+
+    def judge_running_writer(self, bag: Files) -> None:
+        """Like rosbag2's recorder, the writer of the last file holds no lock."""
+        path = list(bag)[-1]
+        data = path.read_bytes()
+        # A database is whole after each transaction.
+        written = len(data) if path.suffix == ".db3" else self.draw.randrange(100, len(data))
+        os.truncate(path, written)
+        with path.open("ab") as writer:
+            before = versions(self.bag)
+            for command, status in ("validate", 1), ("repair", 2):
+                said = run(command, self.draw.choice([self.bag, path]))
+                self.check(said.status == status and "still being written" in said.text,
+                           f"{command} overlooks the writer: {said.text[-500:]}")
+            self.check(versions(self.bag) == before, "a tool has changed a bag that is being written")
+            writer.write(data[written:])
+        self.check(path.read_bytes() == data, "the later bytes of the writer are not in its file")
+        self.check(run("validate", self.bag).status == 0, "validate fails after the writer has ended")
 
     def judge_late_start(self) -> None:
         """Plays only the last message of loose files, or of a recording of a bag with metadata."""
@@ -151,7 +189,8 @@ class Judge:
         messages = [message for messages in bag.values() for message in messages]
         seconds, nanoseconds = divmod(start - min(message.time for message in messages), SECOND)
         play: list[object] = [source, f"--rate={rate}", f"--start-offset={seconds}.{nanoseconds:09}"]
-        playback = play_and_record(play, ["-o", output, *options], behaviour, self.draw)
+        playback = play_and_record(play, ["-o", output, *options], behaviour, self.draw,
+                                   lambda: self.add_belongings(output, [output / f"{output.name}_1.mcap"]))
         played = played_from(start, messages)
         is_played = playback.player.status == 0 and playback.player.answer["messages"] == len(played)
         self.check(is_played, f"{source.name} from {start} on has {len(played)} messages: {playback.player.text}")
@@ -166,7 +205,9 @@ class Judge:
 
     def read_recording(self, bag: Path, recorder: Ended) -> tuple[Files, dict[int, int]]:
         """Also returns the publish time of each message, by its number."""
-        self.check(recorder.status == 0, f"the recorder fails: {recorder.text}")
+        status = 1 if recorder.answer.get("dropped") else 0
+        self.check(recorder.status == status, f"the recorder's status is {recorder.status}: {recorder.text}")
+        self.check(run("validate", bag).status == status, f"the status of validate is not {status} for {bag.name}")
         recorded: Files = {}
         published = {}
         newest: dict[str, int] = {}
@@ -203,9 +244,9 @@ class Judge:
         chunks = files.chunks(path) if path.suffix == ".mcap" else []
         changed = files.damage(path, self.plan.damage, self.draw)
         elsewhere = [message for other in bag if other != path for message in bag[other]]
-        validated = run("validate", "--strict", self.bag)
+        validated = run("validate", self.bag)
         self.check(validated.status in FAILURES, f"validate passes the bytes {changed} of {path.name}")
-        if self.plan.has_chunk_checksums or self.plan.damage in ("cut", "missing"):
+        if self.plan.has_chunk_checksums or self.plan.damage in ("cut", "missing", "bit"):
             self.judge_damaged_playback(elsewhere, validated)
         if self.plan.damage == "cut":
             self.judge_cut(path, "short copy" in validated.text, is_last=path == list(bag)[-1])
@@ -260,7 +301,7 @@ class Judge:
 
     def judge_attachment(self, bag: Files) -> None:
         path = self.draw.choice(list(bag))
-        self.check(run("validate", "--strict", path).status == 0, "validate fails for an intact attachment")
+        self.check(run("validate", path).status == 0, "validate fails for an intact attachment")
         path.write_bytes(path.read_bytes().replace(files.ATTACHMENT, files.ATTACHMENT.replace(b"5", b"9", 1)))
         self.check(run("validate", path).status == 1, "validate passes an altered attachment")
         self.judge_repair(path, bag[path], bag[path])
@@ -282,7 +323,7 @@ class Judge:
             self.check(said.status == 2 and next(iter(bag)).name in said.text, f"{command} names no file: {said.text}")
 
     def judge_rewritten(self, bag: Files) -> None:
-        validated = run("validate", "--strict", self.bag)
+        validated = run("validate", self.bag)
         self.check(validated.status == 0 and "`shoal repair`" in validated.text, f"no advice: {validated.text[-500:]}")
         self.repair()
         self.check_stock_reader([files.contents(message) for message in self.plan.messages])
@@ -326,8 +367,7 @@ class Judge:
         if None in kept or is_short_copy or self.plan.damage in ("zeros", "bit"):
             alone = path.rename(self.folder / "alone.mcap")
             self.check("is incomplete" in run("info", alone).text, "the repaired file passes as complete")
-            statuses = run("validate", alone).status, run("validate", "--strict", alone).status
-            self.check(statuses == (0, 1), f"without and with --strict, a marked file has the statuses {statuses}")
+            self.check(run("validate", alone).status == 1, "validate passes a marked file")
 
 
 def owed_around(absence: tuple[int, int], played: list[Message], published: dict[int, int],

@@ -45,6 +45,8 @@ class Plan(NamedTuple):
     #: How the recorder of the playback behaves, and its options.
     recorder: str
     options: list[str]
+    #: The user has put files into the folders of the bags, and a comment into their metadata.
+    has_belongings: bool = False
 
     def describe(self) -> str:
         facts = {**self._asdict(), "messages": len(self.messages)}
@@ -86,7 +88,7 @@ def draw_plan(draw: random.Random) -> Plan:
     storage = draw.choice(["none", "none", "lz4", "zstd", "sqlite3", "sqlite3"])
     file_count = draw.choice([1, 1, 2, 5, 20])
     has_metadata = draw.random() < (0.6 if file_count == 1 else 0.9)
-    damages = ["cut"]
+    damages = ["cut", "running writer"]
     if file_count > 1 and has_metadata:
         damages += ["missing", "only zeros"]
     if has_metadata:
@@ -100,7 +102,7 @@ def draw_plan(draw: random.Random) -> Plan:
     options = draw.choice([[], [], ["--max-size=1M"], ["--max-duration=0.05"], ["--compression=lz4"]])
     messages = draw_messages(draw, is_small=recorder == "splits")
     return Plan(messages, storage, draw.random() < 0.8, file_count, has_metadata, draw.random() < 0.2, damage, recorder,
-                options)
+                options, has_belongings=draw.random() < 0.5)
 
 
 def late_start_plans() -> list[Plan]:

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -65,8 +66,11 @@ class Playback(NamedTuple):
     absence: tuple[int, int] | None
 
 
-def play_and_record(play: list[object], record: list[object], behaviour: str, draw: random.Random) -> Playback:
-    """The pauses choose a moment of the playback. The judge accepts any moment."""
+def play_and_record(play: list[object], record: list[object], behaviour: str, draw: random.Random,
+                    while_idle: Callable[[], None] = lambda: None) -> Playback:
+    """The pauses choose a moment of the playback. The judge accepts any moment.
+
+    `while_idle` is called if the recorder runs before the player does."""
     def start_recorder() -> Shoal:
         recorder = Shoal("record", "--all", "--commands", "--json", "--flush-interval=0.02", *record)
         recorder.ask("join")
@@ -78,6 +82,7 @@ def play_and_record(play: list[object], record: list[object], behaviour: str, dr
     absence = None
     if behaviour != "late":
         recorder = start_recorder()
+        while_idle()
     began = time.time_ns()
     player = Shoal("play", "--json", *play)
     if behaviour == "late":

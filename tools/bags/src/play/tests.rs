@@ -221,6 +221,9 @@ fn a_file_that_cannot_be_sorted_is_reported() {
     let (_, said) = read(&folder, |_| {}).expect("it can be played");
     assert!(said.len() == 1 && said[0].contains("out of order"), "{said:?}");
     let mut feed = crate::Feed::in_time_order(&folder).expect("it can be read");
-    while matches!(feed.try_next(), Ok(crate::Next::Message(_))) {}
-    assert_eq!(feed.take_warnings(), said);
+    for _ in &sent {
+        assert!(matches!(feed.try_next(), Ok(crate::Next::Message(_))));
+    }
+    let error = feed.try_next().map(drop).expect_err("the order was wrong").to_string();
+    assert!(error.contains(&said[0]), "{error}");
 }
