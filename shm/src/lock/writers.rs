@@ -4,8 +4,9 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
 
-/// The `f_type` of NFS, CIFS and SMB2. They also refuse a lease that their server has not granted.
-const REMOTE: [u32; 3] = [0x6969, 0xff53_4d42, 0xfe53_4d42];
+/// The `f_type` of NFS, CIFS, SMB2, FUSE (sshfs, virtiofs), 9P, Ceph and VirtualBox's shared folders. Their files may
+/// have writers on other computers.
+const REMOTE: [u32; 7] = [0x6969, 0xff53_4d42, 0xfe53_4d42, 0x6573_5546, 0x0102_1997, 0x00c3_6400, 0x786f_4256];
 
 /// The `libc` crate lacks this command of `fcntl`.
 const F_SETSIG: libc::c_int = 10;

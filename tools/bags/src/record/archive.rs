@@ -55,8 +55,9 @@ impl Archive {
     pub(super) fn start(folder: &Path, limit: Option<usize>, min_free: u64) -> Result<Archive> {
         let (jobs, queue) = channel();
         let (reports, events) = channel();
-        let worker = Worker { folder: folder.to_owned(), limit, min_free, waiting: Vec::new(), events: reports };
-        let thread = std::thread::Builder::new().name("black box".into()).spawn(move || worker.run(&queue));
+        let worker =
+            Worker { folder: folder.to_owned(), limit, min_free, waiting: Vec::new(), given_up: None, events: reports };
+        let thread = std::thread::Builder::new().name("black box".into()).spawn(move || worker.finish(&queue));
         Ok(Archive { jobs, events, thread: thread.map_err(at("start the thread that saves", folder))? })
     }
 
@@ -89,11 +90,18 @@ struct Worker {
     min_free: u64,
     /// The bags that are not on the disk yet, oldest first.
     waiting: Vec<Job>,
+    /// Why the last bag was saved that has given way to the bag of another incident.
+    given_up: Option<String>,
     events: Sender<Event>,
 }
 
 impl Worker {
-    fn run(mut self, queue: &Receiver<Option<Job>>) -> Result<()> {
+    fn finish(mut self, queue: &Receiver<Option<Job>>) -> Result<()> {
+        self.run(queue)?;
+        self.given_up.map_or(Ok(()), |reason| Err(Error::NotSaved(format!("a bag was given up, although {reason}"))))
+    }
+
+    fn run(&mut self, queue: &Receiver<Option<Job>>) -> Result<()> {
         let mut written = Instant::now();
         // The result of the last write becomes that of the recording, because the user may be waiting for that bag.
         let mut result = Ok(());
@@ -126,6 +134,7 @@ impl Worker {
                     "{path}, which was saved because {reason}, is given up: only the newest repeated death waits in \
                      memory"
                 )));
+                self.given_up = Some(reason);
             }
         }
         self.waiting.push(job);

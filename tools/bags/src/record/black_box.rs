@@ -333,11 +333,12 @@ impl BlackBox {
         saved.inspect_err(|error| on_event(Event::Warning(Error::NotSaved(error.to_string()).to_string())))
     }
 
-    /// Nothing removes requested bags. So they leave room for one more bag, or they would stop the black box.
+    /// Nothing removes requested bags. So they leave room for those that the black box saves by itself, or they would
+    /// stop it.
     fn check_room_for_request(&self, bag: &BagWriter) -> Result<()> {
         let Some(min_free) = self.min_free else { return Ok(()) };
         let (free, (_, _, bytes)) = (free_space(&self.folder)?, bag.totals());
-        if free < min_free.saturating_add(2 * bytes) {
+        if free < min_free.saturating_add((1 + saved::reserve(&self.saved()?)) * bytes) {
             return Err(Error::DiskFull { path: self.folder.clone(), free });
         }
         Ok(())
@@ -378,7 +379,11 @@ impl BlackBox {
 
 /// Locks a folder of a black box, and removes what a killed recorder was working on.
 fn lock_folder(folder: &Path) -> Result<File> {
-    let path = folder.join(".lock");
+    let (path, current) = (folder.join(".lock"), folder.join(CURRENT));
+    // No black box has used this folder, so that bag is the user's.
+    if current.exists() && !path.exists() {
+        return Err(Error::Exists { path: current });
+    }
     let file = File::options().append(true).create(true).open(&path).map_err(at("create", &path))?;
     if !fs::try_lock(&file).map_err(at("lock", &path))? {
         return Err(Error::BlackBoxInUse { path: folder.to_owned() });

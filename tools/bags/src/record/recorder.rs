@@ -26,7 +26,7 @@ use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::services::server::Server;
 use shoal_rmw::tools::StepState;
-use shoal_rmw::{Context, ContextOptions, GuardCondition, Node, Waitable, graph, wait};
+use shoal_rmw::{Context, ContextOptions, GuardCondition, Node, TOPIC_NAME_MAX, Waitable, graph, wait};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -37,9 +37,6 @@ const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 
 /// The least time between two counts of the losses. Each new count replaces `metadata.yaml`.
 const LOSS_PERIOD: Duration = Duration::from_millis(100);
-
-/// The longest name that a publisher can have (`RMW_TOPIC_MAX_NAME_LENGTH`).
-const MAX_NAME_LENGTH: usize = 247;
 
 /// A sentence about the topics that have sent nothing to a passive recorder.
 fn describe_silent_topics(options: &RecordOptions, output: &Output) -> Option<String> {
@@ -97,8 +94,8 @@ impl Recorder {
     /// A topic's name is too long, the domain cannot be joined, the folder cannot be created or is not empty, or the
     /// disk of a black box is full.
     pub fn new(mut options: RecordOptions) -> Result<Recorder> {
-        if let Some(name) = options.topics.names().find(|name| name.len() > MAX_NAME_LENGTH) {
-            return Err(Error::LongName { name: name.clone(), limit: MAX_NAME_LENGTH });
+        if let Some(name) = options.topics.names().find(|name| name.len() > TOPIC_NAME_MAX) {
+            return Err(Error::LongName { name: name.clone(), limit: TOPIC_NAME_MAX });
         }
         let context = Context::new(ContextOptions::of_tool(options.domain_id)?)?;
         let node = if options.is_passive {

@@ -103,6 +103,18 @@ pub(super) fn next_name(saved: &[Saved], reason: Reason, is_repetition: bool, ti
     format!("{number:04}_{time}_{}{again}", reason.name())
 }
 
+/// How many more bags the disk must have room for after a requested one. The first few requests need less room, so that
+/// they succeed on a small disk.
+pub(super) fn reserve(saved: &[Saved]) -> u64 {
+    let count = |reason| saved.iter().filter(|bag| bag.reason == reason).count();
+    if count(Reason::Trigger) < DEFAULT_LIMIT {
+        return 1;
+    }
+    let to_come = [Reason::Crash, Reason::NodeDied].map(|reason| DEFAULT_LIMIT.saturating_sub(count(reason)));
+    // A new bag is written before the surplus one is removed.
+    1 + to_come.iter().sum::<usize>() as u64
+}
+
 /// Removes bags until `limit` are left for each kind of incident, and one from a regular stop. A bag that the user
 /// has changed does not count, and stays.
 pub(super) fn remove_surplus(folder: &Path, limit: Option<usize>, on_event: OnEvent<'_>) -> Result<()> {

@@ -165,3 +165,18 @@ fn a_black_box_does_not_take_over_a_folder_current_that_is_not_its_own() {
     other.finish();
     assert_eq!(numbers_in(&current, "/t"), [0]);
 }
+
+#[test]
+fn a_black_box_does_not_take_over_an_ordinary_bag_that_is_called_current() {
+    let robot = Robot::new();
+    record_and_kill(&robot);
+    let current = robot.folder.join("current");
+    std::fs::rename(robot.bag(), &current).expect("the bag");
+    std::fs::rename(current.join("bag_0.mcap"), current.join("current_0.mcap")).expect("its file");
+    let before = everything_in(&current);
+    for _ in 0..2 {
+        let (status, said) = robot.run(&["record", "--black-box", "5", "-o", "."]);
+        assert!(status == Some(2) && said.contains("current exists already"), "{said}");
+    }
+    assert!(everything_in(&current) == before);
+}

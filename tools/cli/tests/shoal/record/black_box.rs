@@ -245,11 +245,11 @@ fn requested_bags_stay_unless_their_number_is_limited() {
 }
 
 #[test]
-fn requests_leave_room_on_the_disk_for_the_recording_and_for_a_failure() {
+fn requests_leave_room_on_the_disk_for_the_recording_and_for_failures() {
     privileged(|| {
         let robot = Robot::new();
         std::fs::create_dir(robot.bag()).expect("a folder");
-        mount("tmpfs", &robot.bag(), 0, "size=8m").expect("a disk");
+        mount("tmpfs", &robot.bag(), 0, "size=16m").expect("a disk");
         let publisher = robot.publisher("/t", Qos::default());
         let recorder = robot.record_on_command(&["--black-box", "1000", "--black-box-size=2M", "--min-free=1M"]);
         let answers: Vec<_> = (0..12)
@@ -260,8 +260,11 @@ fn requests_leave_room_on_the_disk_for_the_recording_and_for_a_failure() {
             .collect();
         let granted = answers.iter().take_while(|answer| answer.contains("ready")).count();
         assert!(granted > 3 && answers[11].contains("was not saved: the disk"), "{answers:?}");
-        recorder.0.signal(Signal::SIGURG as i32);
-        until("a bag for the failure", || saved(&robot).len() == granted + 1);
+        for failures in 1..=3 {
+            publisher.publish(&Number(100, 1 << 20)).expect("publishing works");
+            recorder.0.signal(Signal::SIGURG as i32);
+            until("a bag for the failure", || saved(&robot).len() == granted + failures);
+        }
         kill(recorder);
     });
 }
