@@ -63,6 +63,8 @@ pub(crate) struct BagWriter {
     /// A recorder that waits for a snapshot has no file yet, so only this lock shows that its folder is in use.
     _claim: Option<File>,
     open: Option<McapWriter>,
+    /// What the files contain that could not be closed, as on a full disk.
+    unclosed: Vec<Written>,
     /// The depth of each latched channel of the open file. It is stored when the file is closed.
     histories: Histories,
     /// The entries of `custom_data` in `metadata.yaml`.
@@ -300,7 +302,8 @@ impl BagWriter {
         let counts = if self.closed.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
         let path = file.path().to_owned();
         let was_missing = is_missing(&path);
-        let written = file.finish()?;
+        let unclosed = file.written();
+        let written = file.finish().inspect_err(|_| self.unclosed.push(unclosed))?;
         if was_missing && is_missing(&path) {
             self.removed_while_open.get_or_insert(path.clone());
         }
@@ -359,7 +362,8 @@ impl BagWriter {
     /// The numbers of files, messages and bytes in the bag.
     pub(crate) fn totals(&self) -> (usize, u64, u64) {
         let all = self.closed.files.iter().map(|file| file.written).chain(self.open.iter().map(McapWriter::written));
-        all.fold((0, 0, 0), |(files, messages, bytes), one| (files + 1, messages + one.messages, bytes + one.bytes))
+        all.chain(self.unclosed.iter().copied())
+            .fold((0, 0, 0), |(files, messages, bytes), one| (files + 1, messages + one.messages, bytes + one.bytes))
     }
 }
 

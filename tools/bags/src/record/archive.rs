@@ -281,7 +281,8 @@ mod tests {
     fn a_waiting_bag_that_makes_room_for_another_node_is_reported() {
         let memory = TempDir::in_tmpfs();
         let (events, reports) = channel();
-        let mut worker = Worker { folder: PathBuf::new(), limit: None, min_free: 0, waiting: Vec::new(), events };
+        let mut worker =
+            Worker { folder: PathBuf::new(), limit: None, min_free: 0, waiting: Vec::new(), given_up: None, events };
         for (name, reason) in [("1", "/camera died"), ("2", "/camera died"), ("3", "/planner died")] {
             let bag = memory.path().join(name);
             std::fs::create_dir(&bag).expect("a folder");
@@ -290,5 +291,6 @@ mod tests {
         let reports: Vec<Event> = reports.try_iter().collect();
         let expected = "/2, which was saved because /camera died, is given up";
         assert!(matches!(&reports[..], [Event::Warning(text)] if text.contains(expected)), "{reports:?}");
+        assert_eq!(worker.given_up.as_deref(), Some("/camera died"), "the recorder fails at its end");
     }
 }

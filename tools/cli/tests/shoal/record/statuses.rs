@@ -142,3 +142,27 @@ fn tail_fails_if_one_message_cannot_be_decoded() {
     assert_eq!(robot.run(&["tail", "x.mcap", "--decode"]).0, Some(1));
     robot.says(&["tail", "x.mcap", "--field=n", "--topic=/n", "--topic=/m"]);
 }
+
+#[test]
+fn a_recorder_counts_the_messages_of_a_file_that_a_full_disk_has_kept_from_closing() {
+    privileged(|| {
+        let (robot, disk) = (Robot::new(), TempDir::on_disk());
+        mount("tmpfs", &disk, 0, "size=64k").expect("a disk");
+        let (publisher, bag) = (robot.publisher("/t", Qos::default()), disk.join("bag"));
+        let mut shoal = robot.shoal(&["record", "/t", "--min-free=0", "--commands", "--json", "-o"]);
+        shoal.arg(&bag);
+        let mut recorder = Commanded::start(shoal);
+        let (mut written, mut answer) = (0, String::new());
+        for number in 0..1000 {
+            publisher.publish(&Number(number, 100)).expect("publishing works");
+            answer = recorder.answer_to("flush 60");
+            if !answer.contains("ready") {
+                break;
+            }
+            written += 1;
+        }
+        assert_eq!(recorder.0.wait().code(), Some(2));
+        let summary = std::iter::from_fn(|| recorder.0.line()).last().unwrap_or(answer);
+        assert!(written > 10 && summary.contains(&format!(r#""messages":{written},"#)), "{written}: {summary}");
+    });
+}
