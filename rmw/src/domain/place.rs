@@ -108,7 +108,7 @@ fn access_from_environment() -> Result<Access> {
 pub enum DomainName {
     /// The ordinary domain with this ID.
     Shared(usize),
-    /// The domain of the processes in a [separate network namespace](machine::separate_network).
+    /// The domain of the processes in a network namespace that is separate from their computer's.
     OfNetwork {
         /// `ROS_DOMAIN_ID`.
         id: usize,

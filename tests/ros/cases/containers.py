@@ -252,6 +252,14 @@ def a_network_namespace_keeps_its_nodes_apart_unless_it_is_a_container_or_shoal_
     need("network-namespaces", "pid-namespaces", "rootless-containers")
     del os.environ["SHOAL_DIR"]
     try:
+        inside, = members(t, in_own_network())
+        shoal.check_opening(t, ["why", "/members"], ["another network namespace"])
+        outside, = members(t, lambda: None)
+        t.check("removed" not in outside.errors(), "the first node outside warns of removed files")
+        inside.kill()
+        advice = shoal_as(in_own_network(), "why", "/members")
+        t.check("SHOAL_DIR=/dev/shm" in advice, f"the advice in a namespace is {advice}")
+        outside.kill()
         actors = members(t, lambda: None, in_own_network(), in_own_network(), in_own_network(SHOAL_DIR="/dev/shm"),
                          user(USER), in_own_network(user(USER, 0)))
         t.equal(["SHOAL_DIR=/dev/shm" in actor.errors() for actor in actors], [False, True, True, False, False, True],
@@ -267,8 +275,6 @@ def a_network_namespace_keeps_its_nodes_apart_unless_it_is_a_container_or_shoal_
         members(t, in_own_network())
         left = [name for name in os.listdir("/dev/shm/shoal-0") if ".net-" in name]
         t.equal(len(left), 1, f"the domains of network namespaces after the next start, {left}")
-        shoal.check_opening(t, ["why", "/members"], ["another network namespace"])
-        t.check("removed" not in members(t, lambda: None)[0].errors(), "the first node outside warns of removed files")
     finally:
         os.environ["SHOAL_DIR"] = t.shm
 

@@ -3,7 +3,7 @@
 use super::question::{Question, Subject};
 use crate::diagnosis::cause::absent::{HOW_TO_SHARE_DOMAIN, MissingPeer};
 use crate::diagnosis::cause::ended::Ended;
-use crate::diagnosis::cause::isolation::{has_nodes, hidden_users};
+use crate::diagnosis::cause::isolation::{advice_on_other_network, has_nodes, hidden_users};
 use crate::diagnosis::cause::similar_names::{closest, similarity};
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::version::unreadable;
@@ -107,6 +107,9 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
     } else {
         format!("nobody of this user uses {name}, but {} does, in domain {other}", owner_name(found_in.owner))
     };
+    if let Some(advice) = advice_on_other_network(here, found_in).filter(|_| found_in.is_ours) {
+        return Some(wrong(what + ", in another network namespace", advice).cause(Cause::NetworkNamespace));
+    }
     let advice = if found_in.is_ours {
         format!(
             "export ROS_DOMAIN_ID={other} for the nodes that you start, or ask there: shoal -d {} why {}",

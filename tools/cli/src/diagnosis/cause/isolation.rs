@@ -73,12 +73,21 @@ pub fn other_domains(host: &Host, domain: &str) -> Option<Finding> {
     let what = format!("this shell uses domain {domain}, but the nodes run in domain {}", list(&names));
     Some(if first.is_private() {
         note(what, "unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start them again").cause(Cause::DiscoveryOff)
-    } else if DomainName::parse(domain).is_some_and(|own| own.id().to_string() == first.number()) {
-        let advice = format!("to inspect them: shoal -d {} ls. To let nodes meet, {HOW_TO_SHARE_NETWORK}", first.name);
-        let advice = if first.network().is_some() { advice } else { "export SHOAL_DIR=/dev/shm".to_owned() };
+    } else if let Some(advice) = advice_on_other_network(domain, first) {
         note(what + ", in another network namespace", advice).cause(Cause::NetworkNamespace)
     } else {
         note(what, format!("export ROS_DOMAIN_ID={}", first.number())).cause(Cause::Domain)
+    })
+}
+
+/// How to reach the nodes of `other`, if only a network namespace separates it from the domain of this shell.
+pub fn advice_on_other_network(domain: &str, other: &Domain) -> Option<String> {
+    if other.is_private() || domain_number(domain)?.to_string() != other.number() {
+        return None;
+    }
+    Some(match other.network() {
+        Some(_) => format!("to inspect them: shoal -d {} ls. To let nodes meet, {HOW_TO_SHARE_NETWORK}", other.name),
+        None => "export SHOAL_DIR=/dev/shm".to_owned(),
     })
 }
 
