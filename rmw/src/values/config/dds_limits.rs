@@ -1,27 +1,34 @@
-//! Recognizes the configurations of Fast DDS and Cyclone DDS that keep a node on its computer.
+//! How far a configuration of Fast DDS or Cyclone DDS lets a node reach.
+//!
+//! Only the usual ways of staying on one computer are recognized exactly. Any other restriction of interfaces or of
+//! discovery counts as a choice of peers.
 
 use std::net::IpAddr;
 use std::path::Path;
 
 use roxmltree::{Document, Node};
+use shoal_registry::Reach;
 
 use super::text::read_text;
 
-const FAST_DDS_PROFILES: [&str; 2] = ["FASTDDS_DEFAULT_PROFILES_FILE", "FASTRTPS_DEFAULT_PROFILES_FILE"];
+const FAST_DDS_VARIABLES: [&str; 2] = ["FASTDDS_DEFAULT_PROFILES_FILE", "FASTRTPS_DEFAULT_PROFILES_FILE"];
 
-/// Whether the variables, or the files that they name, leave DDS only loopback and shared memory.
-pub(super) fn are_local(variable: impl Fn(&str) -> Option<String>) -> bool {
-    let read = |path: &str| read_text(Path::new(path)).ok();
-    let fast_dds = FAST_DDS_PROFILES.into_iter().find_map(&variable).and_then(|path| read(&path));
-    let cyclone = variable("CYCLONEDDS_URI").and_then(|uri| {
-        if uri.trim_start().starts_with('<') { Some(uri) } else { read(uri.trim_start_matches("file://")) }
-    });
-    let holds = |xml: Option<String>, is_local: for<'a> fn(Node<'a, 'a>) -> bool| {
-        xml.is_some_and(|xml| Document::parse(xml.trim()).is_ok_and(|document| is_local(document.root())))
-    };
-    holds(fast_dds, is_fast_dds_local)
-        || holds(cyclone, is_cyclone_local)
-        || variable("FASTDDS_BUILTIN_TRANSPORTS").is_some_and(|transports| transports == "SHM")
+/// Fast DDS also reads these files in the working directory.
+const FAST_DDS_DEFAULT_FILES: [&str; 2] = ["DEFAULT_FASTDDS_PROFILES.xml", "DEFAULT_FASTRTPS_PROFILES.xml"];
+
+/// The least reach that the variables, or the files that they name, leave to DDS.
+pub(super) fn reach(variable: impl Fn(&str) -> Option<String>) -> Reach {
+    if variable("FASTDDS_BUILTIN_TRANSPORTS").is_some_and(|transports| transports == "SHM") {
+        return Reach::Localhost;
+    }
+    let read = |path: &str| read_text(Path::new(path.trim_start_matches("file://"))).ok();
+    let named = FAST_DDS_VARIABLES.into_iter().filter_map(&variable).filter_map(|path| read(&path));
+    let fast_dds = named.chain(FAST_DDS_DEFAULT_FILES.into_iter().filter_map(read));
+    let cyclone = variable("CYCLONEDDS_URI").and_then(|uri| if uri.contains('<') { Some(uri) } else { read(&uri) });
+    let limits = fast_dds.filter_map(|xml| of_fast_dds(Document::parse(xml.trim()).ok()?.root()));
+    limits
+        .chain(cyclone.and_then(|xml| of_cyclone(Document::parse(xml.trim()).ok()?.root())))
+        .fold(Reach::Network, Reach::min)
 }
 
 /// Whether an address, a host name or the name of an interface is that of loopback.
@@ -29,23 +36,35 @@ pub(super) fn is_loopback(name: &str) -> bool {
     ["lo", "localhost"].contains(&name) || name.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
-fn is_fast_dds_local<'a>(root: Node<'a, 'a>) -> bool {
-    let is_default = |participant: &Node<'a, 'a>| participant.attribute("is_default_profile") == Some("true");
-    let Some(participant) = elements(root, "participant").find(is_default) else { return false };
-    let is_used = |transport: &Node<'a, 'a>| {
-        texts(*transport, "transport_id").any(|id| texts(participant, "transport_id").any(|it| it == id))
-    };
-    let is_local = |transport| {
+/// `None`: the profile of the participants limits nothing.
+fn of_fast_dds<'a>(root: Node<'a, 'a>) -> Option<Reach> {
+    let participant = elements(root, "participant").find(|it| it.attribute("is_default_profile") == Some("true"))?;
+    let is_used = |id| texts(participant, "transport_id").any(|used| used == id);
+    let transports = || elements(root, "transport_descriptor").filter(|it| texts(*it, "transport_id").any(is_used));
+    let allowed = |transport| {
         let lists = elements(transport, "interfaceWhiteList").chain(elements(transport, "allowlist"));
-        let entries = lists.flat_map(|list| list.children().filter(Node::is_element));
-        texts(transport, "type").eq(["SHM"]) || are_loopback(entries)
+        lists.flat_map(|list| list.children().filter(Node::is_element))
     };
-    texts(participant, "useBuiltinTransports").eq(["false"])
-        && elements(root, "transport_descriptor").filter(is_used).all(is_local)
+    let is_local = |transport| texts(transport, "type").eq(["SHM"]) || are_loopback(allowed(transport));
+    let is_limited = |transport| allowed(transport).chain(elements(transport, "blocklist")).next().is_some();
+    let has_own_transports = texts(participant, "useBuiltinTransports").eq(["false"]);
+    if texts(participant, "ignoreParticipantFlags").any(|flags| flags.contains("FILTER_DIFFERENT_HOST"))
+        || (has_own_transports && transports().all(is_local))
+    {
+        return Some(Reach::Localhost);
+    }
+    let has_named_peers = texts(participant, "discoveryProtocol").any(|protocol| protocol != "SIMPLE")
+        || elements(participant, "initialPeersList").next().is_some();
+    (has_named_peers || (has_own_transports && transports().any(is_limited))).then_some(Reach::NamedPeers)
 }
 
-fn is_cyclone_local<'a>(root: Node<'a, 'a>) -> bool {
-    are_loopback(elements(root, "NetworkInterface").chain(elements(root, "NetworkInterfaceAddress")))
+fn of_cyclone<'a>(root: Node<'a, 'a>) -> Option<Reach> {
+    let interfaces = || elements(root, "NetworkInterface").chain(elements(root, "NetworkInterfaceAddress"));
+    if are_loopback(interfaces()) {
+        return Some(Reach::Localhost);
+    }
+    let is_limited = interfaces().any(|it| it.attribute("autodetermine") != Some("true") && it.text() != Some("auto"));
+    (is_limited || texts(root, "AllowMulticast").eq(["false"])).then_some(Reach::NamedPeers)
 }
 
 /// Whether there are interfaces, and all are loopback.
@@ -65,48 +84,55 @@ fn texts<'a>(parent: Node<'a, 'a>, name: &'a str) -> impl Iterator<Item = &'a st
 #[cfg(all(test, not(loom)))]
 mod tests {
     use super::*;
+    use Reach::{Localhost, NamedPeers, Network};
     use shoal_test_support::TempDir;
 
-    fn is_local(name: &str, value: &str) -> bool {
-        are_local(|asked| (asked == name).then(|| value.to_owned()))
+    fn reach_with(name: &str, value: &str) -> Reach {
+        reach(|asked| (asked == name).then(|| value.to_owned()))
     }
 
     #[test]
-    fn a_fast_dds_profile_is_local_if_all_transports_of_its_participants_are() {
+    fn a_fast_dds_profile_limits_its_participants_by_their_transports_or_their_discovery() {
         let folder = TempDir::in_shared_memory();
         let path = folder.join("profile.xml");
         let list = |addresses| format!("<type>UDPv4</type><interfaceWhiteList>{addresses}</interfaceWhiteList>");
-        for (transport, builtin, expected) in [
-            (list("<address> 127.0.0.1 </address><!-- <address>10.0.0.2</address> -->"), false, true),
-            ("<interfaces><allowlist><interface name='lo'/></allowlist></interfaces>".into(), false, true),
-            ("<type>SHM</type>".into(), false, true),
-            (list("<address>127.0.0.1</address>"), true, false),
-            (list("<address>127.0.0.1</address><address>10.0.0.2</address>"), false, false),
-            ("<type>UDPv4</type>".into(), false, false),
+        let only_own = "<useBuiltinTransports>false</useBuiltinTransports>";
+        for (transport, settings, expected) in [
+            (list("<address> 127.0.0.1 </address><!-- <address>10.0.0.2</address> -->"), only_own, Localhost),
+            ("<interfaces><allowlist><interface name='lo'/></allowlist></interfaces>".into(), only_own, Localhost),
+            ("<type>SHM</type>".into(), only_own, Localhost),
+            (String::new(), "<ignoreParticipantFlags>FILTER_DIFFERENT_HOST</ignoreParticipantFlags>", Localhost),
+            (list("<address>127.0.0.1</address><address>10.0.0.2</address>"), only_own, NamedPeers),
+            ("<interfaces><blocklist><interface name='eth0'/></blocklist></interfaces>".into(), only_own, NamedPeers),
+            (String::new(), "<discoveryProtocol>CLIENT</discoveryProtocol>", NamedPeers),
+            (list("<address>127.0.0.1</address>"), "<discoveryProtocol>SIMPLE</discoveryProtocol>", Network),
+            ("<type>UDPv4</type>".into(), only_own, Network),
         ] {
             let profile = format!(
                 "\u{feff}<?xml version='1.0'?>\r\n<profiles xmlns='http://www.eprosima.com'><transport_descriptors>\
                  <transport_descriptor><transport_id>unused</transport_id><type>TCPv4</type></transport_descriptor>\
                  <transport_descriptor><transport_id>own</transport_id>{transport}</transport_descriptor>\
                  </transport_descriptors><participant profile_name='all' is_default_profile='true'><rtps>\
-                 <userTransports><transport_id>own</transport_id></userTransports>\
-                 <useBuiltinTransports>{builtin}</useBuiltinTransports></rtps></participant></profiles>"
+                 <userTransports><transport_id>own</transport_id></userTransports>{settings}</rtps></participant>\
+                 </profiles>"
             );
             std::fs::write(&path, profile).expect("a file");
-            assert_eq!(is_local(FAST_DDS_PROFILES[1], path.to_str().expect("UTF-8")), expected, "{transport}");
+            let reach = reach_with(FAST_DDS_VARIABLES[1], path.to_str().expect("UTF-8"));
+            assert_eq!(reach, expected, "{transport} {settings}");
         }
     }
 
     #[test]
-    fn cyclone_dds_is_local_if_all_its_interfaces_are() {
+    fn cyclone_dds_is_limited_by_its_interfaces_or_without_multicast() {
         for (general, expected) in [
-            ("<Interfaces><NetworkInterface name='lo' multicast='true'/></Interfaces>", true),
-            ("<NetworkInterfaceAddress>127.0.0.1</NetworkInterfaceAddress>", true),
-            ("<Interfaces><NetworkInterface name='lo'/><NetworkInterface autodetermine='true'/></Interfaces>", false),
-            ("<AllowMulticast>spdp</AllowMulticast>", false),
+            ("<Interfaces><NetworkInterface name='lo' multicast='true'/></Interfaces>", Localhost),
+            ("<NetworkInterfaceAddress>127.0.0.1</NetworkInterfaceAddress>", Localhost),
+            ("<Interfaces><NetworkInterface name='lo'/><NetworkInterface name='eth0'/></Interfaces>", NamedPeers),
+            ("<AllowMulticast>false</AllowMulticast>", NamedPeers),
+            ("<Interfaces><NetworkInterface autodetermine='true'/></Interfaces>", Network),
         ] {
             let xml = format!("<CycloneDDS><Domain><General>{general}</General></Domain></CycloneDDS>");
-            assert_eq!(is_local("CYCLONEDDS_URI", &xml), expected, "{general}");
+            assert_eq!(reach_with("CYCLONEDDS_URI", &xml), expected, "{general}");
         }
     }
 }

@@ -2,11 +2,12 @@
 
 use shoal_registry::Reach;
 
-use super::dds_transports::{self, is_loopback};
+use super::dds_limits::{self, is_loopback};
 use super::ignored::value;
 
-/// The variables that make Fast DDS ask a server for its peers, instead of the whole network.
-const SERVERS: [&str; 2] = ["ROS_DISCOVERY_SERVER", "ROS2_EASY_MODE"];
+/// The variables that make Fast DDS ask a server for its peers, instead of the whole network. The last names a
+/// file with such a variable.
+const SERVERS: [&str; 3] = ["ROS_DISCOVERY_SERVER", "ROS2_EASY_MODE", "FASTDDS_ENVIRONMENT_FILE"];
 
 /// `ROS_AUTOMATIC_DISCOVERY_RANGE`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,8 +31,8 @@ pub struct Discovery {
     pub static_peers: Vec<String>,
     /// Whether it uses a discovery server.
     pub has_server: bool,
-    /// Whether its configuration of DDS has only transports that stay on this computer.
-    has_local_transports: bool,
+    /// How far its configuration of DDS lets it reach.
+    dds_limit: Reach,
 }
 
 impl Discovery {
@@ -42,7 +43,7 @@ impl Discovery {
 
     fn new(range: DiscoveryRange, static_peers: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Discovery {
         let has_server = SERVERS.into_iter().any(|name| variable(name).is_some());
-        Discovery { range, static_peers, has_server, has_local_transports: dds_transports::are_local(variable) }
+        Discovery { range, static_peers, has_server, dds_limit: dds_limits::reach(variable) }
     }
 
     /// Reads the settings for a program without rcl. `variable` returns the value of an environment variable that is
@@ -77,14 +78,14 @@ impl Discovery {
 
     /// Which computers a node with these settings would find on DDS.
     pub fn reach(&self) -> Reach {
-        match self.range {
+        let by_ros = match self.range {
             DiscoveryRange::Off => Reach::Off,
-            _ if self.has_local_transports => Reach::Localhost,
             _ if self.has_server => Reach::NamedPeers,
             DiscoveryRange::Localhost if self.static_peers.iter().all(|peer| is_loopback(peer)) => Reach::Localhost,
             DiscoveryRange::Localhost => Reach::NamedPeers,
             DiscoveryRange::Subnet | DiscoveryRange::SystemDefault => Reach::Network,
-        }
+        };
+        by_ros.min(self.dds_limit)
     }
 }
 
@@ -94,7 +95,9 @@ pub fn limit(reach: Reach) -> &'static str {
         Reach::Off | Reach::Localhost => {
             "this computer (ROS_LOCALHOST_ONLY, ROS_AUTOMATIC_DISCOVERY_RANGE or its DDS configuration)"
         }
-        Reach::NamedPeers | Reach::Network => "the computers in ROS_STATIC_PEERS or behind ROS_DISCOVERY_SERVER",
+        Reach::NamedPeers | Reach::Network => {
+            "some computers (ROS_STATIC_PEERS, ROS_DISCOVERY_SERVER or its DDS configuration)"
+        }
     }
 }
 
