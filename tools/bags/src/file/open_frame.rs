@@ -6,12 +6,14 @@
 //!
 //! A copy that is cut between two blocks looks like an open frame. Only its contents show that it is short.
 
-use super::packed::ZSTD;
 use std::fs::File;
 use std::io::{BufReader, Error, ErrorKind, Read, Result, Write, copy, sink};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use zstd::stream::{raw, zio};
+
+/// The magic number of a zstd frame. A CDR message never begins with these bytes.
+pub(super) const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// The header of rosbag2's frames: the magic number, flags that are 0, and the size of the window.
 const HEADER_BYTES: u64 = 6;
@@ -52,6 +54,11 @@ impl Part {
     }
 }
 
+pub(super) fn has_zstd_header(file: &File) -> bool {
+    let mut first = [0; ZSTD.len()];
+    file.read_exact_at(&mut first, 0).is_ok() && first == ZSTD
+}
+
 /// Whether a file has the name and the blocks of a compressed file, but no header.
 pub(super) fn is_continuation(path: &Path, file: &File) -> bool {
     path.extension().is_some_and(|end| end == "zstd") && Part::of(file).is_some_and(|part| !part.has_header)
@@ -86,7 +93,7 @@ impl<R: Read> Decoder<R> {
     /// `from` yields the bytes of `file`.
     pub(super) fn new(path: &Path, file: File, from: R) -> Result<Decoder<R>> {
         let mut earlier = zio::Writer::new(sink(), raw::Decoder::new()?);
-        if !super::packed::has_zstd_header(&file) {
+        if !has_zstd_header(&file) {
             let unknown = "it continues the compression of an earlier file, which is missing or cannot be identified";
             for part in earlier_parts(path).ok_or_else(|| Error::other(unknown))? {
                 copy(&mut File::open(part)?, &mut earlier)?;

@@ -1,15 +1,12 @@
 //! Decompresses files that were compressed as a whole (*packed*), and messages that were compressed one by one.
 
 use super::frame::decompressed;
-use super::open_frame;
+use super::open_frame::{self, ZSTD, has_zstd_header};
 use flate2::read::MultiGzDecoder;
 use std::fs::File;
 use std::io::{Error, Read, Result};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-
-/// The magic number of a zstd frame. A CDR message never begins with these bytes.
-pub(super) const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// This bit of the byte after the magic number shows that a zstd frame ends with a checksum.
 const ZSTD_CHECKSUM_FLAG: u8 = 1 << 2;
@@ -53,11 +50,6 @@ impl FileCompression {
             FileCompression::Zstd => "zstd",
         }
     }
-}
-
-pub(super) fn has_zstd_header(file: &File) -> bool {
-    let mut first = [0; ZSTD.len()];
-    file.read_exact_at(&mut first, 0).is_ok() && first == ZSTD
 }
 
 /// Whether `path` is a readable file that is compressed as a whole.
