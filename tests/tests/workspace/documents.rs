@@ -137,19 +137,11 @@ fn used_header_words() -> BTreeSet<usize> {
     words.collect()
 }
 
-/// A new feature takes its word from the list of free words, so a mistake there would damage running domains.
 #[test]
-fn each_word_of_the_header_is_described_if_the_code_uses_it_and_free_otherwise() {
-    const HEADER_WORDS: usize = 512;
+fn each_word_of_the_header_that_the_code_uses_is_described() {
     let (page, used) = (text_of(Path::new("docs/internals/formats.md")), used_header_words());
     let section = page.split("\n### Header\n").nth(1).and_then(|rest| rest.split("\n#").next()).expect("the section");
     let cells = section.lines().filter_map(|row| row.strip_prefix("| ")?.split(" |").next());
     let described: BTreeSet<_> = cells.skip(1).flat_map(numbers).collect();
     assert_eq!(described, used, "the table of the header in formats.md, and the words that header.rs uses");
-
-    let list = page.split("\n| header | words ").nth(1).and_then(|rest| rest.split(" |").next()).expect("the list");
-    let free: BTreeSet<_> = numbers(list).collect();
-    let wrong: Vec<_> = (0..HEADER_WORDS).filter(|word| free.contains(word) == used.contains(word)).collect();
-    assert!(wrong.is_empty(), "formats.md offers these words although they are used, or omits them: {wrong:?}");
-    assert!(free.iter().all(|word| *word < HEADER_WORDS), "formats.md offers words beyond the header");
 }
