@@ -58,9 +58,8 @@ fn read(path: &Path, is_thorough: bool) -> Result<Contents> {
         (Storage::Sqlite, _) => sqlite(path, found.len(), is_thorough),
         (Storage::Journal, _) => journal(path, found.len()),
     }?;
-    // A database has no footer, and its viewers open it for writing too. But rosbag2 describes a bag when it closes it.
-    let is_open_database = storage == Storage::Sqlite && !path.with_file_name(crate::read::metadata::NAME).exists();
-    let may_grow = contents.ending != Ending::Closed || is_open_database;
+    // A database has no footer that would show that it is complete.
+    let may_grow = contents.ending != Ending::Closed || storage == Storage::Sqlite;
     let ending = if is_written && may_grow { Ending::Growing } else { contents.ending };
     Ok(Contents { storage, packing, ending, ..contents })
 }
