@@ -97,9 +97,9 @@ impl Losses {
     #[cold]
     pub(crate) fn cause_of(&self, error: &DecodeError) -> LossCause {
         let tally = &mut *self.tally.lock();
-        let (cause, first_error) = match error {
-            DecodeError::Device(_) => (LossCause::Device, &mut tally.device_error),
-            _ => (LossCause::Undecodable, &mut tally.decode_error),
+        let (cause, first_error, error): (_, _, &dyn std::fmt::Display) = match error {
+            DecodeError::Device(reason) => (LossCause::Device, &mut tally.device_error, reason),
+            _ => (LossCause::Undecodable, &mut tally.decode_error, error),
         };
         if first_error.is_empty() {
             *first_error = error.to_string();
@@ -244,7 +244,7 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
              with the same definition of the type",
             tally.decode_error
         ),
-        LossCause::Device => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.device_error),
+        LossCause::Device => format!("{lost}, because their GPU buffers cannot be imported: {}", tally.device_error),
         // The total is neither exact nor a bound: a bridge does not know which part of a lost history a late joiner
         // would have kept, and `rmw_zenoh_cpp` hides some losses.
         LossCause::OnTheWay | LossCause::Interruption => format!(
