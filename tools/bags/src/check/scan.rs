@@ -172,7 +172,11 @@ impl<'a> Scan<'a> {
                 if is_zeroed && self.unchecked_end == Some(at) {
                     self.faults.add(at, "the file ends with zeros, which may begin within the last message");
                 }
-                if opcode == Some(op::CHUNK) { self.read_truncated_chunk(at) } else { Ok(()) }
+                if opcode == Some(op::CHUNK) {
+                    self.read_truncated_chunk(at)?;
+                }
+                self.forget_zeroed_channels();
+                Ok(())
             }
             Inspection::Damaged => {
                 let next = frame::find(self.file, at + 1, self.length)?;
@@ -180,6 +184,16 @@ impl<'a> Scan<'a> {
                 self.source.skip_to(next)
             }
         }
+    }
+
+    /// A channel record has no checksum, but its texts show if the zeros at the end of a file begin within it.
+    fn forget_zeroed_channels(&mut self) {
+        let Index { channels, counts, .. } = &mut self.index;
+        channels.retain(|id, channel| {
+            let metadata = channel.metadata.iter().flat_map(|(name, value)| [name, value]);
+            let mut texts = [&channel.topic, &channel.message_encoding].into_iter().chain(metadata);
+            counts.contains_key(id) || !texts.any(|text| text.ends_with('\0'))
+        });
     }
 
     fn damaged(&mut self, range: Range<u64>, what: &str) {

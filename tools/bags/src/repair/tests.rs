@@ -145,6 +145,33 @@ fn cut(folder: &Path, compression: Compression) {
     }
 }
 
+/// Other readers refuse a whole bag if the QoS of one topic is not YAML.
+#[test]
+fn a_repair_drops_the_description_of_a_topic_in_which_the_zeros_of_a_power_cut_begin() {
+    in_little_memory(zero_a_description);
+}
+
+fn zero_a_description() {
+    const PROFILES: &str = "- history: keep_last\n  depth: 10";
+    let folder = TempDir::in_shared_memory();
+    let file = folder.join("plain.mcap");
+    let options = mcap::WriteOptions::new().use_chunks(false);
+    let mut writer = options.create(std::fs::File::create(&file).expect("a file")).expect("a writer");
+    let metadata = [("offered_qos_profiles".to_owned(), PROFILES.to_owned())].into();
+    writer.add_channel(0, "/scan", "cdr", &metadata).expect("a channel");
+    writer.finish().expect("it is closed");
+    drop(writer);
+    let whole = std::fs::read(&file).expect("the file");
+    let start = whole.windows(PROFILES.len()).position(|text| text == PROFILES.as_bytes()).expect("a description");
+    for at in start..=start + PROFILES.len() {
+        std::fs::write(&file, [&whole[..at], &vec![0; whole.len() - at]].concat()).expect("a file");
+        repair(&file, false).expect("it can be repaired");
+        let repaired = std::fs::read(&file).expect("the file");
+        let channels = Summary::read(&repaired).expect("a whole summary").expect("a summary").channels;
+        assert_eq!(channels.len(), usize::from(at == start + PROFILES.len()), "{at}");
+    }
+}
+
 /// A corrupted byte may cost the messages of one chunk, but of no other chunk.
 #[test]
 fn a_file_with_a_changed_byte_loses_no_other_messages() {
