@@ -184,7 +184,7 @@ def possible_causes(combination: Combination) -> list[str]:
     if combination.bridges:
         causes.append("a bridge could not pass them on")
     if needs_running_source(combination):
-        causes.append("is dropped")
+        causes.append("their GPU buffers cannot be imported")
     return causes
 
 
