@@ -27,11 +27,11 @@ mod registry;
 mod removed_files;
 mod wakeup;
 
+pub use diagnostics::distribution::set_distribution;
 pub use diagnostics::entity_stats::{Departed, EntityStats};
 pub use diagnostics::loss_cause::{LossCause, LossCauses};
 pub use diagnostics::observer::{ContextLife, ContextView, ObserveError, Observer, has_survivors};
 pub use diagnostics::reader_stats::{AgeSum, Skips, TakeCounts};
-pub use diagnostics::version::{Version, set_distribution};
 pub use error::{ClaimError, JoinError};
 pub use extensions::{COUNTER_COUNT, Consumers, Counters, PlayerLock, RunView, Turns};
 pub use graph::end_state::{Days, Ending, Endings, EntityState};
@@ -49,7 +49,6 @@ pub use matching::qos::{
     Durability, History, KEEP_ALL_DEPTH, Liveliness, PolicyKind, Qos, Reliability, SERVICE_DEPTH, qos_compatible,
 };
 pub use matching::scope::{Reach, Scope};
-pub use membership::capability::{Capabilities, Capability};
 pub use membership::domain_files::{AbandonedDomain, JoinOptions};
 pub use memory::closed_writers::Lingering;
 pub use memory::followers::{FOLLOWERS, Followers, NEWCOMERS, follower_slot};

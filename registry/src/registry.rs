@@ -340,8 +340,8 @@ impl Registry {
         self.context_alive(ctx, ctx_id) && !HazardScan::of(self.graph()).is_leaver(ctx)
     }
 
-    /// The process of a live context. `None` if the process is in another PID namespace or runs on an older release, or
-    /// if the kernel cannot report on it.
+    /// The process of a live context. `None` if the process is in another PID namespace, or if the kernel
+    /// cannot report on it.
     pub fn process_of(&self, ctx: u16, ctx_id: u64) -> Option<Process> {
         let entry = self.map.context(usize::from(ctx))?;
         if entry.pid_namespace(ctx_id)? != self.entry()?.pid_namespace(self.id)? {

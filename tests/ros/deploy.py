@@ -133,7 +133,7 @@ def live_through(robot: Robot, root: str, restarts: int) -> None:
 def check_shipped_setup(robot: Robot) -> None:
     assert "WARN" not in robot.machine.run("journalctl --unit='shoal-node@*'")
     modes = robot.machine.run("stat --format=%a /run/shoal/shoal-g* /run/shoal/shoal-g*/0").split()
-    assert modes == ["2770", "2770"], f"nodes of older releases refuse folders with the modes {modes}"
+    assert modes == ["770", "770"], f"the domain's folders have the modes {modes}"
     assert "/run/shoal" in robot.as_engineer(". /opt/robot/setup.bash; shoal ls"), "a plain shell misses the services"
 
 

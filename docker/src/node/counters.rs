@@ -12,7 +12,7 @@ pub fn lost_requests_and_responses(domain: usize, life: u64) -> Option<(u64, u64
     let node = slots.iter().find(|slot| slot.kind == Kind::Node && slot.name.ends_with(&suffix))?;
     let lost = |kind| {
         let own = slots.iter().filter(|slot| slot.kind == kind && slot.ctx_id == node.ctx_id);
-        own.map(|slot| observer.stats(slot)?.lost).sum::<Option<u64>>()
+        own.map(|slot| Some(observer.stats(slot)?.lost)).sum::<Option<u64>>()
     };
     lost(Kind::Service).zip(lost(Kind::Client))
 }

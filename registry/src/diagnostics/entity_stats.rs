@@ -8,7 +8,6 @@ use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Copied, Detail, parse};
 use crate::layout::{DetailWords, Gone, Map, SlotState, Word, seqlock};
 use crate::matching::hash::TopicHash;
-use crate::membership::capability::Capability;
 use shoal_shm::sync::{Ordering, fence};
 
 /// The statistics of a node or endpoint, copied from the record of its slot.
@@ -28,11 +27,11 @@ pub struct EntityStats {
     /// For a publisher, client or service: how many of its samples were dropped because shared memory was short.
     pub dropped: u64,
     /// How many messages a subscription, requests a service, or responses a client has lost, although its QoS would
-    /// have kept them. `None`: the endpoint runs on an older release.
-    pub lost: Option<u64>,
-    /// Why it has lost them. Empty for an older release.
+    /// have kept them.
+    pub lost: u64,
+    /// Why it has lost them.
     pub loss_causes: LossCauses,
-    /// When a subscription has skipped samples. Zero for an older release.
+    /// When a subscription has skipped samples.
     pub skips: Skips,
     /// How the entity left the graph, if its process ended without a shutdown and another process has noticed that.
     pub gone: Option<Gone>,
@@ -53,16 +52,10 @@ impl Observer {
     /// The statistics of an entity. `None` if another entity has reused its slot.
     pub fn stats(&self, of: &Detail) -> Option<EntityStats> {
         let (cell, record) = (self.map.cell(of.slot.index)?, self.map.record(of.slot.index)?);
-        // An older release does not reset the words that it does not know, so they may be left from the slot's previous
-        // owner. Read each word only if the owner has the capability for it.
-        let owner = self.map.capabilities(of.ctx, of.ctx_id);
         let (word, stats) = seqlock::read(cell, |_| {
             let (rejected, newest_taken, gone) = (record.rejections(), record.newest(), record.gone());
-            let dropped = if owner.has(Capability::MemoryShortage) { record.drops() } else { 0 };
-            let (last_age, ages) =
-                if owner.has(Capability::Ages) { (record.last_age(), record.ages()) } else { Default::default() };
-            let lost = owner.has(Capability::Losses).then(|| record.losses());
-            let has_causes = owner.has(Capability::Timeline) && of.kind != Kind::Publisher;
+            let (dropped, last_age, ages, lost) = (record.drops(), record.last_age(), record.ages(), record.losses());
+            let has_causes = of.kind != Kind::Publisher;
             let causes = self.map.loss_causes(of.slot.index).filter(|_| has_causes);
             let loss_causes = LossCauses(causes.map_or(0, |word| word.load(Ordering::Relaxed)));
             let skips = self.map.skips(of.slot.index).filter(|_| has_causes).map(Skips::load).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Why messages are lost. Endpoints record their causes in the registry, and bridges in their status.
 
-/// Why messages are lost. The value is a bit of [`LossCauses`], and is never reused.
+/// Why messages are lost. The value is a bit of [`LossCauses`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossCause {
     /// More messages arrived than KEEP_ALL, a service or a client keeps.
@@ -92,7 +92,7 @@ impl LossCause {
 pub struct LossCauses(pub(crate) u64);
 
 impl LossCauses {
-    /// The causes that this release knows.
+    /// The causes, in the order of their values.
     pub fn iter(self) -> impl Iterator<Item = LossCause> {
         LossCause::ALL.into_iter().filter(move |cause| self.0 & cause.bit() != 0)
     }

@@ -8,13 +8,11 @@
 //! or not it has been reaped. An observer cannot announce a hazard. To read the start of a payload, it copies the
 //! bytes, and discards the copy if the ring's slot has changed meanwhile.
 
-use crate::diagnostics::version::Version;
 use crate::graph::snapshot::{Detail, Usage};
 use crate::layout::{
     ContextState, FILE, HEADER_LEN, Header, HotCell, Identity, LOCK, MAX_CONTEXTS, Map, PRESENCE, REGISTRY_LEN, Release,
 };
 use crate::liveness::LivenessProbe;
-use crate::membership::capability::Capabilities;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::recovery::{self, Survivors};
 use shoal_shm::lock::LockFile;
@@ -112,12 +110,8 @@ pub struct ContextView {
     pub uid: u32,
     /// The name of the context's enclave.
     pub enclave: String,
-    /// The ROS 2 distribution of the context. `None` for tools, bridges and nodes of older releases.
+    /// The ROS 2 distribution of the context. `None` for tools and bridges.
     pub distribution: Option<String>,
-    /// What the context understands.
-    pub capabilities: Capabilities,
-    /// The release of rmw_shoal that the context runs on.
-    pub version: Version,
     /// How often other processes made a system call to wake the context. The count wraps around at 2^30.
     pub rings: u32,
     /// Whether a thread of the context is asleep at one of its doorbells.
@@ -266,8 +260,6 @@ impl Observer {
             uid,
             enclave: entry.enclave_of_any().unwrap_or_default(),
             distribution: entry.distribution(entry.id()),
-            capabilities: entry.capabilities(entry.id()),
-            version: entry.version(entry.id()),
             rings: doorbell.rings(),
             parked: doorbell.is_parked(),
         };

@@ -15,7 +15,6 @@ use crate::layout::{
 use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::FLAG_REMOTE;
 use crate::matching::qos::Qos;
-use crate::membership::capability::Capabilities;
 use shoal_shm::doorbell::Doorbells;
 use shoal_shm::ring;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -110,11 +109,6 @@ impl<'a> Graph<'a> {
         self.map
             .context(usize::from(ctx))
             .is_some_and(|e| e.word().state() == Some(ContextState::Live) && e.id() == ctx_id)
-    }
-
-    /// What a context understands, by its index and id. The set is empty once its entry has been reused.
-    pub fn capabilities_of(self, ctx: u16, ctx_id: u64) -> Capabilities {
-        self.map.capabilities(ctx, ctx_id)
     }
 
     /// The ROS 2 distribution of the context that owns an endpoint, if that context has named one.

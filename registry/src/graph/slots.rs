@@ -29,11 +29,9 @@
 //!
 //! A topic groups its closed publishers by QoS, and keeps from each group the publishers that sent last: at least as
 //! many as the largest depth among the readers with unread samples. A topic with keys keeps all its closed publishers.
-//! Release 0.1.0 keeps the publishers that closed last, whatever their QoS.
 //!
 //! A closed data writer beyond the budget (`memory::closed_budget`) is *dropped* nevertheless, by its owner or by a
-//! reaper. The writer stays if a reader that cannot count such losses (it lacks `Capability::Dropped`) has not read its
-//! samples. Until twice the budget is used, the writer also stays if a reader could not count its losses exactly.
+//! reaper. Until twice the budget is used, the writer stays if a reader could not count its losses exactly.
 
 use crate::error::ClaimError;
 use crate::graph::entity::{Kind, Registration, SlotId};

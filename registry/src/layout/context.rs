@@ -28,8 +28,7 @@
 
 use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};
-use crate::diagnostics::version::{Version, distribution_of_word, own_distribution_word};
-use crate::membership::capability::{Capabilities, Capability};
+use crate::diagnostics::distribution::{distribution_of_word, own_distribution_word};
 use shoal_shm::doorbell::{DOORBELLS, Doorbells};
 use shoal_shm::sync::{AtomicU64, EXHAUSTIVE, Ordering, fence, halves};
 use shoal_shm::turn::{ReportCell, TurnCell};
@@ -39,7 +38,6 @@ const STATE: usize = 0;
 const ID: usize = 1;
 const PROCESS: usize = 2;
 const TURN_AT: usize = 3;
-const CAPABILITIES: usize = 5;
 const REPORT_AT: usize = 6;
 const DOORBELLS_AT: usize = 8;
 const DOORBELL_WORDS: usize = DOORBELLS / 2;
@@ -49,8 +47,7 @@ const ENCLAVE: usize = HAZARD + HAZARDS;
 const ENCLAVE_WORDS: usize = if EXHAUSTIVE { 3 } else { 32 };
 const DISTRIBUTION_OWNER: usize = ENCLAVE + ENCLAVE_WORDS;
 const DISTRIBUTION: usize = DISTRIBUTION_OWNER + 1;
-const VERSION: usize = DISTRIBUTION + 1;
-const REAPED: usize = VERSION + 1;
+const REAPED: usize = DISTRIBUTION + 2;
 const SUCCEEDED: usize = REAPED + 1;
 const PID_NAMESPACE: usize = SUCCEEDED + 1;
 const INVITATION: usize = PID_NAMESPACE + 1;
@@ -121,8 +118,7 @@ impl<'a> ContextEntry<'a> {
     }
 
     pub(crate) fn word(&self) -> CtxWord {
-        // ORDERING(registry.context): Acquire; pairs with `set`, so id, capabilities and enclave are those of this
-        // state.
+        // ORDERING(registry.context): Acquire; pairs with `set`, so id and enclave are those of this state.
         CtxWord(self.0[STATE].load(Ordering::Acquire))
     }
 
@@ -154,24 +150,10 @@ impl<'a> ContextEntry<'a> {
         self.0[PID_NAMESPACE].store(self.id() << 32 | u64::from(inode), Ordering::Relaxed);
     }
 
-    /// The capabilities of the context `id`. The set is empty if another context has this entry now.
-    pub(crate) fn capabilities(&self, id: u64) -> Capabilities {
-        Capabilities::of_word(self.0[CAPABILITIES].load(Ordering::Relaxed), id)
-    }
-
     /// The ROS 2 distribution of the context `id`. `None` if that context has named none, or has left.
     pub(crate) fn distribution(&self, id: u64) -> Option<String> {
         let name = distribution_of_word(self.0[DISTRIBUTION].load(Ordering::Relaxed));
         name.filter(|_| self.0[DISTRIBUTION_OWNER].load(Ordering::Relaxed) == id)
-    }
-
-    /// The release of the context `id`. Without the capability, the word is that of the entry's previous owner.
-    pub(crate) fn version(&self, id: u64) -> Version {
-        if self.capabilities(id).has(Capability::Version) {
-            Version::of_word(self.0[VERSION].load(Ordering::Relaxed))
-        } else {
-            Version::FIRST
-        }
     }
 
     /// The bytes in the files of a dead context of which only closed data writers are left. `None` for any other
@@ -228,10 +210,8 @@ impl<'a> ContextEntry<'a> {
         S::claimed();
         self.0[ID].store(id, Ordering::Relaxed);
         self.0[PROCESS].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
-        self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
         self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
         self.0[DISTRIBUTION].store(own_distribution_word(), Ordering::Relaxed);
-        self.0[VERSION].store(Version::OWN.word(), Ordering::Relaxed);
         for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
             word.store(value, Ordering::Relaxed);
         }
@@ -324,7 +304,7 @@ mod models {
 
     fn read_id(entry: ContextEntry<'_>) {
         if entry.word() == CtxWord::new(ContextState::Live, 1) {
-            assert_eq!((entry.id(), entry.capabilities(2)), (2, Capabilities::OWN), "{EARLY}");
+            assert_eq!(entry.id(), 2, "{EARLY}");
         }
     }
 
@@ -356,7 +336,7 @@ mod models {
     model! {
         an_entry_belongs_to_one_context {
             edges: ["registry.context"],
-            claim: "a process that sees a context live sees its id, its capabilities, and the enclave of one context or none",
+            claim: "a process that sees a context live sees its id, and the enclave of one context or none",
             scenes: [
                 || next_context::<Full>(read_id),
                 || next_context::<Full>(read_enclave),

@@ -16,7 +16,6 @@ use super::sizes::{
 use super::word::Word;
 use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;
-use crate::membership::capability::Capabilities;
 use shoal_shm::ending;
 use shoal_shm::ring::RingDesc;
 use shoal_shm::segment::{CreateError, Segment, View, has_lost_pages};
@@ -325,11 +324,6 @@ impl Map {
         let slots = self.slots();
         self.verified_slots.fetch_max(slots, Ordering::Relaxed);
         index < slots
-    }
-
-    /// The capabilities of the context with this index and id. The set is empty once its entry has been reused.
-    pub(crate) fn capabilities(&self, index: u16, id: u64) -> Capabilities {
-        self.context(usize::from(index)).map_or_else(Capabilities::default, |entry| entry.capabilities(id))
     }
 
     pub(crate) fn counters(&self) -> &[AtomicU64] {

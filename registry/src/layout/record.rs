@@ -50,8 +50,7 @@ pub struct Gone {
     pub at_ms: u64,
     /// Whether the entity's process ended without a shutdown: it was killed, crashed, or simply exited.
     pub died: bool,
-    /// Whether the process that ended without a shutdown has exited with status 0. False if that process, or the one
-    /// that noticed its end, runs on an older release.
+    /// Whether the process that ended without a shutdown has exited with status 0.
     pub has_succeeded: bool,
     /// The kind of the entity. `None` while its slot is not free yet.
     pub(crate) kind: Option<Kind>,

@@ -167,16 +167,14 @@ impl<'a> Search<'a> {
         if kind != Kind::Publisher {
             return SortKey { group: group.finish(), last_sent: 0, closed_at };
         }
-        // An older release does not write this word. A time before the slot's creation is a previous owner's.
-        let last_sent = self.graph.map.last_sent(slot.index).map(load_sent);
-        let last_sent = last_sent.filter(|time| *time >= self.graph.creation_time(slot.index));
+        let last_sent = self.graph.map.last_sent(slot.index).map_or(0, load_sent);
         let offered = self.graph.profile(slot, hot).map(|qos| match timing {
             Timing::Same => Qos { depth: 0, ..qos },
             Timing::Any => Qos { depth: 0, deadline: 0, lifespan: 0, lease: 0, ..qos },
         });
         // Only publishers that agree in all of these are in one group.
-        (offered, hot.qos().is_keyed(), hot.has_samples(), last_sent.is_some()).hash(&mut group);
-        SortKey { group: group.finish(), last_sent: last_sent.unwrap_or(0), closed_at }
+        (offered, hot.qos().is_keyed(), hot.has_samples(), last_sent > 0).hash(&mut group);
+        SortKey { group: group.finish(), last_sent, closed_at }
     }
 }
 

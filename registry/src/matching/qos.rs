@@ -61,7 +61,7 @@ pub struct Qos {
     pub reliability: Reliability,
     /// If both sides are lenient, a reliable reader matches a best-effort writer, against the DDS rule. A subscription
     /// is lenient if its program asked for the system's default reliability. A publisher is lenient unless it is a
-    /// proxy, or runs on 0.3.0 or older.
+    /// proxy.
     pub is_lenient: bool,
     /// Whether late readers get history.
     pub durability: Durability,

@@ -254,9 +254,6 @@ fn unlock_and_clean_up(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
     if lock.try_exclusive(PRESENCE).unwrap_or(false) && lock.still_named(dir, LOCK) {
-        // `is_advertised` also finds older releases, which have no beacon. It cannot tell ordinary members from
-        // survivors, so it helps only now that this process is known to be alone on its lock file.
-        let has_survivors = has_survivors || beacon::is_advertised(dir.path());
         remove_domain_files(dir, has_survivors);
         crash_point!("registry.leave.wiped");
         // A failure is harmless: the next process that enters finds the domain empty either way.

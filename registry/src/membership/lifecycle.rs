@@ -100,7 +100,7 @@ impl Registry {
     }
 
     /// Announces that this context is about to leave. From now on the graph does not show its entities.
-    pub fn hide(&self) {
+    fn hide(&self) {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
         crash_point!("registry.leave.marked");
         if let Some(entry) = self.entry() {

@@ -7,7 +7,7 @@
 //!
 //! A reader's count of such losses is never too low for a local data writer. It may include samples that the reader's
 //! depth would have replaced. If dozens of data writers are dropped between two takes, it may also include samples that
-//! were taken. The budget does not apply to data writers that a node of release 0.2.0 or older reads.
+//! were taken.
 
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;

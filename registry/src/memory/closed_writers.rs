@@ -12,7 +12,6 @@ use crate::layout::{Dropped, HotCell, SlotState, Word};
 use crate::matching::hash::TopicHash;
 use crate::matching::peer_search::{Search, Timing};
 use crate::matching::qos::qos_compatible;
-use crate::membership::capability::Capability;
 use crate::memory::followers::Followers;
 use crate::memory::retention::{ReaderFacts, SampleKind, WriterFacts, retention};
 use crate::wakeup::waker::Waker;
@@ -122,10 +121,9 @@ impl<'a> Lingering<'a> {
         });
     }
 
-    /// Where a reader finds the data writers that were dropped. `None` for a reader of an older release.
+    /// Where a reader finds the data writers that were dropped.
     fn dropped_for(&self, reader: &Found<'_>) -> Option<Dropped<'_>> {
-        let capabilities = self.graph.capabilities_of(reader.hot.owner().0, reader.hot.ctx_id());
-        self.graph.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
+        self.graph.map.dropped(reader.slot.index)
     }
 
     /// Whether a closed data writer may be dropped: every reader that wants its samples must be able to count them as

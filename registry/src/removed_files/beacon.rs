@@ -111,15 +111,7 @@ pub(crate) fn has_member_with(path: &Path, lock: &Metadata) -> bool {
 
 /// Whether any process is in the domain with the directory `path`, which need not exist.
 pub(crate) fn has_members(path: &Path) -> bool {
-    is_advertised(path) || Beacon::open(path, 0).is_ok_and(|beacon| beacon.sees_others())
-}
-
-/// Whether a process locks the byte with the domain's number in its user's directory. This also shows the members of
-/// older releases, which have no beacon.
-pub(crate) fn is_advertised(path: &Path) -> bool {
-    let number = path.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());
-    let (Some(number), Some(parent)) = (number, path.parent()) else { return false };
-    LockFile::open_directory(parent).is_ok_and(|file| file.is_held_by_another(number).unwrap_or(false))
+    Beacon::open(path, 0).is_ok_and(|beacon| beacon.sees_others())
 }
 
 /// Splits a domain's path into the directory of all domains, without symbolic links, and the two levels below it.

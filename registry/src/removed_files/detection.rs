@@ -6,7 +6,6 @@
 //! context that misses the wake-up sees the change in its next wait or publish.
 
 use crate::layout::{FILE, LOCK};
-use crate::membership::domain_files::Arrival;
 use crate::registry::Registry;
 use crate::removed_files::recovery;
 use crate::removed_files::warnings::Removal;
@@ -79,13 +78,7 @@ impl<'a> FileCheck<'a> {
             return Some(Removal::Denied);
         }
         // The registry or the lock file is gone. Newcomers can still join (`Unlinked`), unless a second domain exists.
-        // A newcomer of an older release has no beacon, but creates a registry.
-        let is_replaced = !has_registry && self.registry.dir.has(FILE);
-        Some(if is_split || is_replaced || self.registry.dir.is_removed() {
-            Removal::CutOff
-        } else {
-            Removal::Unlinked
-        })
+        Some(if is_split || self.registry.dir.is_removed() { Removal::CutOff } else { Removal::Unlinked })
     }
 
     /// Records a finding. If it is new, alerts the other contexts.
@@ -102,17 +95,13 @@ impl<'a> FileCheck<'a> {
         }
     }
 
-    /// For a context that has created its domain: searches `/proc` for survivors, and makes both sides log the split.
-    /// This also finds survivors of older releases, which have no beacon.
-    pub fn report_survivors(self) {
-        let mut others = recovery::members_in_proc(self.registry.dir.path());
-        others.retain(|process| !process.uses_lock(self.registry.lock.inode()));
-        for other in &others {
-            other.alert();
+    /// For a context that has created a second domain: makes both sides log the split.
+    pub(crate) fn report_survivors(self) {
+        let members = recovery::members_in_proc(self.registry.dir.path());
+        for survivor in members.iter().filter(|process| !process.uses_lock(self.registry.lock.inode())) {
+            survivor.alert();
         }
-        if !others.is_empty() || self.registry.arrival == Arrival::SecondDomain {
-            self.record(Removal::SecondDomain);
-        }
+        self.record(Removal::SecondDomain);
         self.check_files();
     }
 

@@ -29,7 +29,7 @@ impl Removal {
         match self {
             Removal::Unlinked => format!(
                 "the registry or the lock file of this domain was removed while its nodes run. New nodes still join \
-                 them, unless they run on an older rmw_shoal or cannot reach a running node. {ADVICE}"
+                 them, unless they cannot reach a running node. {ADVICE}"
             ),
             Removal::CutOff => REMOVED.to_owned(),
             Removal::Hidden => {

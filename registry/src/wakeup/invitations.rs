@@ -1,8 +1,7 @@
 //! How a publisher finds the subscriptions that [read ahead](shoal_shm::read_ahead), and signals their contexts to
 //! start copying a transfer.
 //!
-//! A subscription requests read-ahead by storing its own slot id in its detail. A value left by an earlier owner of the
-//! slot never matches, so a subscription of an older release never seems to request it. A publisher clears the request,
+//! A subscription requests read-ahead by storing its own slot id in its detail. A publisher clears the request,
 //! stores an *invitation* in the subscription's context entry, and wakes the threads that wait for the subscription.
 //!
 //! Both words are hints, and need no order: an invitation that is missed, overwritten or outdated only means that the

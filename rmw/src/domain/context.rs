@@ -26,9 +26,9 @@ use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{ReclaimState, Reclaimer};
-use crate::domain::neighbours::{Advertisement, other_shm};
+use crate::domain::neighbours::Advertisement;
 use crate::domain::notes;
-use crate::domain::place::{DomainLocation, DomainName, is_chosen_mount_point};
+use crate::domain::place::{DomainLocation, DomainName};
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::JournalScope;
@@ -141,18 +141,8 @@ impl Context {
                  connect them with the other nodes of this computer, set SHOAL_DIR=/dev/shm"
             );
         }
-        let is_private = matches!(name, DomainName::Private { .. });
-        if !is_private {
+        if !matches!(name, DomainName::Private { .. }) {
             registry.start_keeper();
-            // If this context has created the domain, the files of running nodes may have been removed or hidden. Nodes
-            // of older releases hold no lock outside those files (a beacon), so only a search of `/proc` finds them.
-            // Search only if another sign of such nodes exists.
-            let may_have_survivors = || {
-                other_shm::has_or_had_own_shm(&join.root, options.domain_id as u64) || is_chosen_mount_point(&join.root)
-            };
-            if registry.is_first() && may_have_survivors() {
-                registry.file_check().report_survivors();
-            }
         }
         let advertisement = Advertisement::new(&registry, &join, name);
         let prefix = format!("{:016x}", registry.context_id());
@@ -245,18 +235,6 @@ impl Context {
 
     pub(crate) fn record_awaited_endpoint(&self) {
         self.has_awaited_endpoints.store(true, Ordering::Relaxed);
-    }
-
-    /// Shuts the context down, and removes its entities from the graph at once. Bridges need this for publishers up to
-    /// release 0.4.0: only the disappearance of a proxy tells them that its bridge has exited, so that they keep
-    /// samples for the next bridge.
-    ///
-    /// # Errors
-    /// As [`shutdown`](Self::shutdown).
-    pub fn shutdown_and_hide(&self) -> Result<()> {
-        self.shutdown()?;
-        self.registry.hide();
-        Ok(())
     }
 
     /// Calls [`StreamWriter::end_of_day`](crate::StreamWriter::end_of_day) for every publisher of this context whose

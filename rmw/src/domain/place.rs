@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use shoal_registry::{Reach, Scope};
@@ -38,12 +37,6 @@ impl DomainLocation {
 /// Whether `root` is the default, `/dev/shm`, and the user has not set `SHOAL_DIR`.
 pub(crate) fn is_default_root(root: &Path) -> bool {
     root == Path::new(DEFAULT_ROOT) && chosen_root().is_none()
-}
-
-/// Whether the user has chosen `root`, and a file system is mounted there, which may hide the files of running nodes.
-pub(crate) fn is_chosen_mount_point(root: &Path) -> bool {
-    let device = |path: &Path| path.metadata().ok().map(|found| found.dev());
-    !is_default_root(root) && device(root) != device(&root.join(".."))
 }
 
 /// The value of `SHOAL_DIR`. An empty value counts as unset, because compose files and service units turn an unset

@@ -277,7 +277,7 @@ impl Relayed {
     /// Marks this as an early copy. When the network has lost a message, reliable subscriptions get the following ones
     /// only after it. Best-effort subscriptions take the early copy instead, if they already know this origin.
     ///
-    /// The copy looks like the history of another origin, so the volatile subscriptions of older releases skip it.
+    /// The copy looks like the history of another origin, so the volatile reliable subscriptions skip it.
     #[must_use]
     pub fn as_early_copy(self) -> Self {
         Self { origin: !self.origin & ORIGIN_MASK, is_history: true, ..self }
@@ -297,7 +297,7 @@ const ALONE: u32 = 1 << 30;
 /// for them.
 ///
 /// The word [`SlotMeta::related`] announces an attachment. It is encoded so that readers that know nothing of
-/// attachments, including older releases, still behave correctly:
+/// attachments still behave correctly:
 /// - With a message, the word looks like that of a relayed sample, which readers ignore unless the publisher is a
 ///   bridge. The attachment is beyond the size in the slot, so they get exactly the message.
 /// - Without a message, the word looks like a number in a journal that does not exist. They count the sample as lost.

@@ -57,19 +57,6 @@ fn entities_stay_in_the_graph_after_a_shutdown_until_they_are_dropped() {
     assert_eq!(files(domain), alone);
 }
 
-/// Publishers of release 0.4.0 ask this when a remote reader goes, to learn whether a successor may come.
-#[test]
-fn a_context_that_hides_counts_as_ended_before_its_entities_are_dropped() {
-    let domain = domain();
-    let (peer, context) = (context(domain), context(domain));
-    let _node = node(&context, "n");
-    let is_alive = || peer.registry().context_alive(context.registry().context_index(), context.id());
-    context.shutdown().expect("a shutdown works");
-    assert!(is_alive());
-    context.shutdown_and_hide().expect("a second one too");
-    assert!(!is_alive() && graph::node_names(&peer).expect("the graph").is_empty());
-}
-
 /// The first filter of a subscription stores a word into its slot that is the ring of a publisher.
 #[test]
 fn no_call_after_a_shutdown_reaches_the_slot_of_another_publisher() {

@@ -213,24 +213,6 @@ fn idle_nodes_of_a_group_and_a_newcomer_of_another_user_log_that_all_files_were_
 }
 
 #[test]
-fn a_group_shares_directories_that_lack_the_setgid_bit() {
-    if !may(Right::OtherUsers) {
-        return;
-    }
-    watchdog();
-    let root = open_root();
-    // A service with RestrictSUIDSGID creates them so.
-    for folder in [format!("shoal-g{GROUP}"), format!("shoal-g{GROUP}/1")].map(|name| root.join(name)) {
-        std::fs::create_dir(&folder).expect("ours");
-        std::os::unix::fs::chown(&folder, Some(ONE), Some(GROUP)).expect("root may");
-        std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(0o770)).expect("root may");
-    }
-    let talker = start(&root, "talk", ONE, true);
-    talker.hears("ready");
-    assert_eq!(hear(&start(&root, "listen", OTHER, true)), "[(1, 100), (2, 100000)]");
-}
-
-#[test]
 fn a_user_who_may_not_use_the_directory_of_all_domains_is_told_so() {
     if !may(Right::OtherUsers) {
         return;

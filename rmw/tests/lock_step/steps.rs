@@ -245,15 +245,3 @@ fn a_run_without_nodes_a_missing_node_a_second_player_and_a_stop_are_reported() 
     send(&player.input, "x");
     assert!(matches!(run.settle(&|| true), Err(StepError::Stopped)));
 }
-
-#[test]
-fn a_node_of_a_release_without_lock_step_is_refused_unless_it_is_left_out() {
-    let domain = domain();
-    let (_old, player) = (start(domain, "a", "relay"), Player::new(domain));
-    crate::common::erase_capabilities(player.context.dir().path());
-    let _new = start(domain, "b", "relay");
-    let error = player.begin(&["a", "b"], StepOptions::default()).err().expect("a refusal");
-    assert!(matches!(&error, StepError::Older(node) if node == "/a"), "{error}");
-    let options = StepOptions { leave_out: vec!["a".into()], ..StepOptions::default() };
-    assert_eq!(player.begin(&["b"], options).expect("the run begins").participants(), ["/b"]);
-}

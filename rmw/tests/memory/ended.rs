@@ -179,7 +179,7 @@ fn a_service_counts_the_requests_of_dropped_clients() {
         let entries = shoal_rmw::graph::entries(node.context()).expect("the graph");
         let entry = entries.iter().find(|entry| entry.name == "/s").expect("the service");
         assert!(taken < 200);
-        assert_eq!(shoal_client::counts::lost_by(node.context(), entry), Some(200 - taken));
+        assert_eq!(shoal_client::counts::lost_by(node.context(), entry), 200 - taken);
     });
 }
 

@@ -186,15 +186,13 @@ fn the_end_of_a_lease_that_a_failed_publish_has_begun_wakes_the_publisher() {
 }
 
 #[test]
-fn the_proxy_of_an_older_bridge_is_alive_without_assertions() {
+fn a_proxy_is_not_alive_before_its_bridge_has_asserted_it() {
     let domain = domain();
     let (a, bridge) = (context(domain), context(domain));
     let remote = shoal_rmw::Node::new_remote(&bridge, "remote", "/", 5).expect("a node can be created");
     let _proxy = publisher(&remote, "/t", Qos { lease: 1000 * MS, ..Qos::default() });
     let status = || subscription(&node(&a, "a"), "/t", Qos::default()).event(EventKind::Liveliness).take().unwrap();
-    assert_eq!(status(), liveliness((0, 0), (0, 0)), "a bridge of this release asserts it");
-    erase_capabilities(a.dir().path());
-    assert_eq!(status(), liveliness((1, 1), (0, 0)));
+    assert_eq!(status(), liveliness((0, 0), (0, 0)));
 }
 
 #[test]

@@ -18,7 +18,7 @@
 //! 2. If the owner cannot withdraw an offer, it treats the block's content as lost. The arena uses its range again only
 //!    after the evictor has finished.
 //! 3. The evictor retires a sample in its ring slot, fences, and checks the hazards, exactly as the owner would. So
-//!    readers, including those of older releases, see no difference. If a reader has a hazard on the block, the evictor
+//!    readers see no difference. If a reader has a hazard on the block, the evictor
 //!    keeps the pages and sets the state to SPARE.
 //! 4. Before the owner moves a ring, it withdraws the ring's samples, and retires those that it cannot withdraw. It
 //!    frees the old region only while none of its entries is CLAIMED_SAMPLE. So an evictor that retires a sample never

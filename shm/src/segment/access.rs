@@ -16,7 +16,7 @@ pub enum Access {
     /// Processes of the user with this id. Only root can inspect the domains of another user this way, and no process
     /// joins a domain this way.
     User(u32),
-    /// Members of the group with this id. Directories have mode 2770 or 0770, files 0660.
+    /// Members of the group with this id. Directories have mode 0770, files 0660.
     Group(u32),
 }
 
@@ -71,7 +71,7 @@ impl Access {
     pub(super) fn directory_mode(self) -> u32 {
         match self {
             Access::Owner | Access::User(_) => 0o700,
-            Access::Group(_) => 0o2770,
+            Access::Group(_) => 0o770,
         }
     }
 

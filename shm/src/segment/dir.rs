@@ -286,7 +286,7 @@ impl DomainDir {
         }
     }
 
-    /// A new file inherits the domain's group only if the directory has the setgid bit.
+    /// A new file has the group of its creator.
     fn give_to_group(&self, file: &File) -> io::Result<()> {
         match self.access {
             Access::Group(gid) if file.metadata()?.gid() != gid => fchown(file, None, Some(gid)),

@@ -5,7 +5,7 @@
 use super::access::{ATTEMPTS, Access};
 use super::error::DirError;
 use super::sys;
-use std::fs::{File, Metadata, Permissions};
+use std::fs::{File, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
@@ -35,11 +35,9 @@ pub(super) fn verify(dir: File, path: &Path, access: Access) -> Result<File, Dir
     if let Some((owner, me)) = access.wrong_owner(&found) {
         return Err(DirError::NotOwner { path, owner, me });
     }
-    let (mode, wanted) = (found.mode() & 0o7777, access.directory_mode());
-    // A user's directory may inherit the setgid bit from the root, and a group's directory may lack it: see
-    // `set_group_and_mode`.
-    let checked = if matches!(access, Access::Group(_)) { !libc::S_ISGID } else { 0o777 };
-    if mode & checked != wanted & checked {
+    // A directory may have inherited the setgid bit.
+    let (mode, wanted) = (found.mode() & 0o777, access.directory_mode());
+    if mode != wanted {
         return Err(DirError::Mode { path, mode, wanted });
     }
     Ok(dir)
@@ -82,15 +80,14 @@ fn not_member_or(
 fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<(), DirError> {
     let fail = |source| DirError::Create { path: path.to_owned(), source };
     let temporary = sys::temporary_name(name).map_err(fail)?;
-    let mode = initial_mode(base, access);
-    sys::mkdir_at(base, &temporary, mode).map_err(fail)?;
+    sys::mkdir_at(base, &temporary, 0o700).map_err(fail)?;
     crate::crash_point!("dir.made");
     let finished = set_group_and_mode(base, &temporary, access).and_then(|()| {
         sys::rename_new(base, &temporary, name).or_else(|error| match error.raw_os_error() {
             // NFS cannot rename without replacing. There the directory gets its name first, and then its mode.
             Some(libc::EINVAL) => {
                 sys::unlink_at(base, &temporary, libc::AT_REMOVEDIR)?;
-                sys::mkdir_at(base, name, mode).and_then(|()| set_group_and_mode(base, name, access))
+                sys::mkdir_at(base, name, 0o700).and_then(|()| set_group_and_mode(base, name, access))
             }
             _ => Err(error),
         })
@@ -106,29 +103,14 @@ fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<
     })
 }
 
-/// The mode for `mkdir`. Inside a setgid directory of the domain's group, the new directory inherits the group and the
-/// setgid bit, so it can have its final permissions at once.
-fn initial_mode(base: &File, access: Access) -> u32 {
-    let is_inherited = |found: Metadata| found.mode() & libc::S_ISGID != 0 && access == Access::Group(found.gid());
-    if base.metadata().is_ok_and(is_inherited) { 0o770 } else { 0o700 }
-}
-
 fn set_group_and_mode(base: &File, temporary: &str, access: Access) -> io::Result<()> {
-    let mode = access.directory_mode();
-    let made = sys::stat_at(base, temporary)?;
-    if made.st_mode & 0o7777 == mode && access == Access::Group(made.st_gid) {
-        return Ok(());
-    }
     // The umask may have removed even the owner's permission to open the directory.
     sys::chmod_at(base, temporary, 0o700)?;
     let dir = sys::open_at(base, temporary, libc::O_RDONLY | libc::O_DIRECTORY, 0)?;
     if let Access::Group(gid) = access {
         fchown(&dir, None, Some(gid))?;
     }
-    // A service with RestrictSUIDSGID may not set the setgid bit. Only older releases need the bit: they do not give
-    // their files to the group themselves.
-    dir.set_permissions(Permissions::from_mode(mode))
-        .or_else(|_| dir.set_permissions(Permissions::from_mode(mode & !libc::S_ISGID)))
+    dir.set_permissions(Permissions::from_mode(access.directory_mode()))
 }
 
 /// Removes the temporary directories whose final names `is_ours` accepts. A process that is still working on such a

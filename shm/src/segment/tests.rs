@@ -47,7 +47,7 @@ fn a_group_domain_is_open_to_its_group() {
     Segment::create(&dir, "a", 4096).unwrap();
     Segment::create_growing(&dir, "b", 4096).unwrap();
     assert!(dir.path().parent().unwrap().ends_with(format!("shoal-g{gid}")));
-    assert_eq!((mode(dir.path()), mode(&dir.path_of("a")), mode(&dir.path_of("b"))), (0o2770, 0o460, 0o660));
+    assert_eq!((mode(dir.path()), mode(&dir.path_of("a")), mode(&dir.path_of("b"))), (0o770, 0o460, 0o660));
 }
 
 #[test]

@@ -32,7 +32,7 @@ pub struct NewEvents {
 }
 
 impl TimelineReader {
-    /// Maps the file of the context with this id, with the lanes that it has now. Older releases have no such file.
+    /// Maps the file of the context with this id, with the lanes that it has now.
     pub fn open(&mut self, dir: &DomainDir, context: u64) {
         self.view = View::open(dir, &file_name(context)).ok();
         let lanes = self.view.as_ref().map_or(0, |view| view.len() / LANE_BYTES);

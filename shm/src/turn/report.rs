@@ -6,13 +6,12 @@
 //! | `inspected` | the player | the turn at whose end the context inspects its threads |
 //!
 //! Each side stores its word before it gives or finishes a turn, so the release and acquire of the turn also order
-//! these words. Both words contain the number of their run. So nobody has to clear them, and an older release, which
-//! never writes them, reports nothing.
+//! these words. Both words contain the number of their run. So nobody has to clear them.
 
 use super::Turn;
 use crate::sync::{AtomicU64, Ordering};
 
-/// A reason why the result of a run may be wrong. The value is its bit, which is never reused.
+/// A reason why the result of a run may be wrong. The value is its bit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Concern {
     /// A thread has waited for the wall clock while it had the turn.
@@ -25,7 +24,7 @@ pub enum Concern {
     UnknownSleep = 3,
 }
 
-/// A set of concerns. It may contain bits of a later release, which this release ignores.
+/// A set of concerns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Concerns(u32);
 
@@ -59,8 +58,7 @@ impl<'a> ReportCell<'a> {
         self.concerns.store(u64::from(turn.run()) << 32 | u64::from(concerns.0), Ordering::Relaxed);
     }
 
-    /// For the player: what the context has reported in the run of this turn. `None`: the context has finished no turn,
-    /// or runs on a release that does not report.
+    /// For the player: what the context has reported in the run of this turn. `None`: the context has finished no turn.
     pub fn concerns(&self, turn: Turn) -> Option<Concerns> {
         let word = self.concerns.load(Ordering::Relaxed);
         (word >> 32 == u64::from(turn.run())).then_some(Concerns(word as u32))

@@ -1,6 +1,6 @@
 //! What the endpoints of other processes have sent, taken and lost.
 
-use shoal_registry::{Capability, Detail, Registry};
+use shoal_registry::{Detail, Registry};
 use shoal_rmw::Context;
 use shoal_shm::{ring, unread};
 
@@ -12,21 +12,12 @@ pub fn has_sent(registry: &Registry, publisher: &Detail) -> bool {
 /// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may
 /// have taken some of them before.
 pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
-    let registry = context.registry();
-    let is_counted = registry.graph().capabilities_of(writer.ctx, writer.ctx_id).has(Capability::MemoryShortage);
-    match registry.graph().record(writer.slot) {
-        Some(record) if is_counted => record.drops(),
-        _ => 0,
-    }
+    context.registry().graph().record(writer.slot).map_or(0, |record| record.drops())
 }
 
 /// How many messages a subscription has lost although its QoS would have kept them. It counts them when it takes.
-/// `None`: the subscription runs on an older release.
-pub fn lost_by(context: &Context, subscription: &Detail) -> Option<u64> {
-    let registry = context.registry();
-    let is_counted = registry.graph().capabilities_of(subscription.ctx, subscription.ctx_id).has(Capability::Losses);
-    let record = registry.graph().record(subscription.slot)?;
-    is_counted.then(|| record.losses())
+pub fn lost_by(context: &Context, subscription: &Detail) -> u64 {
+    context.registry().graph().record(subscription.slot).map_or(0, |record| record.losses())
 }
 
 /// How far a subscription has read.

@@ -5,7 +5,7 @@
 //! sequence number in the publisher's ring. Programs without type supports learn the key fields from a note.
 //!
 //! The table is needed because a ring keeps a contiguous run of samples, and so cannot keep one old sample of a rare
-//! key. Keys do not change the ring, and readers of release 0.1 use only the ring. The table is freed with the ring.
+//! key. Keys do not change the ring. The table is freed with the ring.
 //!
 //! The publisher commits sample n to its ring, then commits a copy to the table, and then marks its readers. The number
 //! of copies for each key is the depth of the publisher's history or the largest depth among the readers with unread

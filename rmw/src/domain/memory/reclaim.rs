@@ -11,7 +11,7 @@
 //! - The memory of a killed process, while its reaper is stopped.
 //! - The ring of a destroyed publisher's unread history, while its process is stopped.
 //! - Small or unread samples of another running domain.
-//! - The memory of other users outside the `SHOAL_GROUP`, and of nodes on release 0.1.0.
+//! - The memory of other users outside the `SHOAL_GROUP`.
 //!
 //! `rmw_init` takes memory only from ended processes. So it fails in a full file system if it still has to create or
 //! grow the registry.

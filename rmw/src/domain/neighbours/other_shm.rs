@@ -36,8 +36,8 @@ struct Mounts {
     /// The device of `/`, and the IPC namespace. At least one of the two differs between containers. Neither differs
     /// for a test runner that only mounts a new `/dev/shm` for each test.
     container: [u64; 2],
-    /// The mount namespace. `None` in the socket names of older releases.
-    namespace: Option<u64>,
+    /// The mount namespace.
+    namespace: u64,
 }
 
 impl Mounts {
@@ -49,7 +49,7 @@ impl Mounts {
         let shm = root.metadata().ok()?;
         let device = std::fs::metadata("/").map_or(0, |found| found.dev());
         let ipc = std::fs::metadata("/proc/self/ns/ipc").map_or(0, |found| found.ino());
-        let namespace = std::fs::metadata("/proc/self/ns/mnt").ok().map(|found| found.ino());
+        let namespace = std::fs::metadata("/proc/self/ns/mnt").map_or(0, |found| found.ino());
         Some(Mounts { shm: [shm.dev(), shm.ino()], container: [device, ipc], namespace })
     }
 }
@@ -57,13 +57,6 @@ impl Mounts {
 /// The domains and mounts of all contexts on this network.
 fn advertised() -> Vec<(u64, Mounts)> {
     machine::unix_sockets().lines().filter_map(parse).collect()
-}
-
-/// Whether a context of any user is in `domain`, and uses either this process's `/dev/shm` or an earlier one that has
-/// since been mounted over (the mount namespace is then the same).
-pub(crate) fn has_or_had_own_shm(root: &Path, domain: u64) -> bool {
-    let Some(own) = Mounts::own(root) else { return false };
-    advertised().iter().any(|(id, other)| *id == domain && (other.shm == own.shm || other.namespace == own.namespace))
 }
 
 /// Parses the socket name that [`advertise`] builds, at the end of a line of `/proc/net/unix`.
@@ -75,7 +68,7 @@ fn parse(line: &str) -> Option<(u64, Mounts)> {
     let shm = [next()?, next()?];
     let container = [next()?, next()?];
     let _unique = next();
-    Some((domain, Mounts { shm, container, namespace: next() }))
+    Some((domain, Mounts { shm, container, namespace: next()? }))
 }
 
 /// The numbers of the domains in which nodes on this network have another `/dev/shm` than this process, sorted.
@@ -102,12 +95,12 @@ pub(super) fn advertise(root: &Path, domain: u64, is_first: bool) -> Option<Unix
     let Mounts { shm: [shm, inode], container: [device, ipc], namespace } = own;
     let unique = RandomState::new().hash_one(std::process::id());
     let own_domain = format!("{PREFIX}{domain}/{shm}/{inode}/");
-    let name = format!("{own_domain}{device}/{ipc}/{unique}/{}", namespace.unwrap_or(0));
+    let name = format!("{own_domain}{device}/{ipc}/{unique}/{namespace}");
     let socket = SocketAddr::from_abstract_name(name).and_then(|address| UnixDatagram::bind_addr(&address));
     let sockets = machine::unix_sockets();
     let others = sockets.lines().filter(|line| !line.contains(&own_domain)).filter_map(parse);
     let others: Vec<_> = others.filter(|(theirs, _)| *theirs == domain).collect();
-    if namespace.is_some() && others.iter().any(|(_, other)| other.namespace == namespace) {
+    if namespace != 0 && others.iter().any(|(_, other)| other.namespace == namespace) {
         log::warn!(
             "a new file system was mounted on /dev/shm while nodes of domain {domain} were running, so they and the \
              nodes of this process do not see each other. Restart them; `mount -o remount` changes the size without \

@@ -7,9 +7,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{
-    Capability, Found, Interest, Kind, PolicyKind, Qos, Registry, SlotId, SlotState, TopicHash, qos_compatible,
-};
+use shoal_registry::{Found, Interest, Kind, PolicyKind, Qos, Registry, SlotId, SlotState, TopicHash, qos_compatible};
 use shoal_shm::background::is_real_time;
 use shoal_shm::futex::coarse_monotonic_nanos;
 use shoal_shm::sync::{AtomicU32, AtomicU64, CachedFlags, Mutex, Ordering};
@@ -242,11 +240,8 @@ impl PeerEvents {
             Kind::Publisher => qos_compatible(&endpoint.qos, &peer),
             _ => qos_compatible(&peer, &endpoint.qos),
         };
-        // A bridge of an older release asserts no liveliness for its proxies, so they count as local publishers.
-        let capabilities = || endpoint.registry.graph().capabilities_of(found.hot.owner().0, context_id);
-        let is_remote = found.hot.qos().is_remote() && capabilities().has(Capability::ProxyLiveliness);
         let (relation, life) = match compatibility {
-            Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, is_remote)),
+            Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, found.hot.qos().is_remote())),
             Err(policy) => (state.mismatched(policy), None),
         };
         state.peers.push(Peer { slot: found.slot, relation, context_id, life });

@@ -31,11 +31,6 @@ use crate::values::error::Result;
 use crate::values::messages::AttachmentHeader;
 use passed::{Passed, PassedQueue};
 
-/// The depth that a filtered reader announces. Publishers of older releases keep only this many samples for the filter.
-pub(super) fn window(depth: u64) -> u64 {
-    depth.max(depth.saturating_mul(4).clamp(64, KEEP_ALL_DEPTH.into()))
-}
-
 /// A reader's filter, and the samples that have passed it and were not taken yet.
 pub(super) struct Filtered {
     /// `None`: the user has removed the filter, and every sample passes.

@@ -12,7 +12,7 @@ use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::sync::Ordering;
 
 use super::arrivals::{self, Arrivals};
-use super::filter::{self, Filtered};
+use super::filter::Filtered;
 use super::hooks::Hooks;
 use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
@@ -195,14 +195,10 @@ impl ReaderState {
         self.update_window();
     }
 
-    /// Sets how many of each source's newest samples the reader reads: by its bounds, its filter or its depth.
+    /// Sets how many of each source's newest samples the reader reads: by its bounds or its depth.
     pub(super) fn update_window(&mut self) {
         let SampleQueue { sources, bounds, .. } = &mut self.queue;
-        let unbounded = match self.take_mode {
-            TakeMode::Filtered(_) => filter::window(sources.window.depth),
-            TakeMode::Direct | TakeMode::Work(_) => sources.setup.depth_per_writer.max(self.min_depth).into(),
-        };
-        bounds.set_window(sources, unbounded);
+        bounds.set_window(sources, sources.setup.depth_per_writer.max(self.min_depth).into());
         let has_filter = matches!(self.take_mode, TakeMode::Filtered(_));
         if has_filter {
             sources.setup.losses.expect_unwanted();

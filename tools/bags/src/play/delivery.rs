@@ -26,9 +26,7 @@ struct Reader {
 impl EarlierLosses {
     pub(super) fn read(context: &Context) -> Result<EarlierLosses> {
         let entries = graph::entries(context)?;
-        Ok(EarlierLosses(
-            entries.iter().filter_map(|entry| Some((entry.gid, counts::lost_by(context, entry)?))).collect(),
-        ))
+        Ok(EarlierLosses(entries.iter().map(|entry| (entry.gid, counts::lost_by(context, entry))).collect()))
     }
 
     /// The matched reliable subscriptions that have lost messages of the `played` topics, or have not taken all yet.
@@ -53,15 +51,14 @@ impl EarlierLosses {
             for (gid, Reader { dropped, is_behind }) in readers {
                 let Some(subscription) = by_gid.get(&Gid(gid)) else { continue };
                 let before = self.0.get(&subscription.gid).copied().unwrap_or(0);
-                let mut lost = counts::lost_by(context, subscription).map(|lost| lost.saturating_sub(before));
+                let mut lost = counts::lost_by(context, subscription).saturating_sub(before);
                 // If the player dropped nothing, the losses of a KEEP_LAST subscription came from another publisher.
                 if dropped == 0 && subscription.qos.history != History::KeepAll {
-                    lost = Some(0);
+                    lost = 0;
                 }
-                // A subscription counts its losses only when it takes, and never does in an older release. In both
-                // cases, it may have lost any message that the player dropped.
-                let may_lose = if is_behind || lost.is_none() { dropped } else { 0 };
-                let lost = lost.unwrap_or(0);
+                // A subscription counts its losses only when it takes, so one that is behind may have lost any message
+                // that the player dropped.
+                let may_lose = if is_behind { dropped } else { 0 };
                 if lost > 0 || may_lose > 0 || is_behind {
                     let node = entries.iter().find(|node| Some(node.slot) == subscription.node);
                     let node = node.map(|node| node.full_name());

@@ -157,10 +157,6 @@ impl Stepper {
         if self.phase != Phase::Stepping {
             self.phase = Phase::Stepping;
             self.announce(on_event);
-            for node in self.run.unchecked() {
-                let text = format!("{node} runs on an older rmw_shoal, which reports no threads and wall timers");
-                on_event(PlayEvent::Remark(text));
-            }
         }
         Ok(())
     }

@@ -241,8 +241,8 @@ impl BlackBox {
             && let Some(node) = self.deaths.first_unwatched()
         {
             self.warn_of_ends(&format!(
-                "the kernel cannot be asked how {node} ends: its process is in another PID namespace, runs on an older \
-                 release or is one of too many, or Linux is older than 6.15"
+                "the kernel cannot be asked how {node} ends: its process is in another PID namespace or is one \
+                 of too many, or Linux is older than 6.15"
             ));
         }
         let entries = graph::entries(context)?;

@@ -88,7 +88,7 @@ impl Program for Bridge {
         let exit = self.work(heartbeat);
         self.active = None;
         // This fails only in a forked child.
-        let _ = self.member.context.shutdown_and_hide();
+        let _ = self.member.context.shutdown();
         Ok(exit?)
     }
 }

@@ -203,7 +203,7 @@ impl Bridge {
         self.outgoing.save();
         self.cut_off_publishers();
         // This fails only in a forked child.
-        let _ = self.member.context.shutdown_and_hide();
+        let _ = self.member.context.shutdown();
     }
 
     /// Returns the handle that makes [`run`](Self::run) return.

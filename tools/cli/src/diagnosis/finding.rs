@@ -289,7 +289,6 @@ pub enum Cause {
     Daemon,
     Copies,
     LittleSpace,
-    OlderRelease,
     NoBridge,
     Release,
     #[serde(rename = "")]

@@ -28,7 +28,7 @@ impl Hop<'_> {
     }
 }
 
-/// Hops in the order of the data flow, from a publisher that has no input, is remote, or runs an older release.
+/// Hops in the order of the data flow, from a publisher that has no input, or is remote.
 pub type Path<'a> = Vec<Hop<'a>>;
 
 /// For each input of a topic's busiest publisher, the slowest path that leads through it. The slowest comes first.

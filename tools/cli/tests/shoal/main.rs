@@ -4,7 +4,6 @@ mod agreeing;
 mod apart;
 mod contents;
 mod dying;
-mod older;
 mod peer;
 mod plan;
 mod reading;

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Capability, PlayerLock};
+use shoal_registry::PlayerLock;
 use shoal_rmw::Context;
 use shoal_shm::futex::Deadline;
 use shoal_shm::turn::{CHECK_PERIOD, Turn, TurnEnd};
@@ -240,12 +240,6 @@ impl LockStep {
         self.members.iter().filter(takes_part).map(Member::name).collect()
     }
 
-    /// The nodes that take part, but whose rmw_shoal is too old to report their threads and wall timers.
-    pub fn unchecked(&self) -> Vec<String> {
-        let applications = self.members.iter().filter(|member| member.takes_part() && member.is_application());
-        applications.filter(|member| member.concerns(self.context.registry()).is_none()).map(Member::name).collect()
-    }
-
     /// The nodes that have ended during the run.
     pub fn ended(&self) -> &[EndedNode] {
         &self.ended
@@ -293,11 +287,6 @@ impl LockStep {
                 continue;
             }
             let (name, order) = (self.members[index].name(), self.members[index].order());
-            let Member { index: ctx, id, .. } = self.members[index];
-            if !self.context.registry().graph().capabilities_of(ctx, id).has(Capability::LockStep) {
-                let is_alive = self.context.registry().context_runs(ctx, id);
-                return Err(if is_alive { StepError::Older(name) } else { self.remove(index) });
-            }
             if self.audited.is_some() {
                 self.warnings
                     .add(format!("{name} has joined after the first step; name it with --wait-for or --leave-out"));

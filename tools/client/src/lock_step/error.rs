@@ -38,9 +38,6 @@ pub enum StepError {
     /// This node has died or left. The run can go on without it.
     #[error("{0} has ended during the run; if that is expected, name it with --leave-out")]
     Gone(String),
-    /// This node cannot take turns.
-    #[error("{0} runs on an older rmw_shoal without lock-step replay; update it, or name it with --leave-out")]
-    Older(String),
     /// The caller has asked to stop.
     #[error("the run was stopped")]
     Stopped,

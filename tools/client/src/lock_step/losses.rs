@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use shoal_registry::{Capability, Kind, Registry, SlotId, TakeCounts};
+use shoal_registry::{Kind, Registry, SlotId, TakeCounts};
 use shoal_rmw::Context;
 use shoal_shm::sync::Ordering;
 
@@ -45,7 +45,7 @@ impl Losses {
             let is_new = !self.0.contains_key(&member.id);
             let known = self.0.entry(member.id).or_default();
             for input in &member.inputs {
-                let Some(now) = counts(context.registry(), member, input) else { continue };
+                let Some(now) = counts(context.registry(), input) else { continue };
                 let before = known.insert(input.slot, now).unwrap_or_default();
                 if !is_new {
                     losses.extend(loss(context, input, before, now));
@@ -57,13 +57,12 @@ impl Losses {
 }
 
 /// `None`: the input is gone.
-fn counts(registry: &Registry, member: &Member, input: &Input) -> Option<Counts> {
+fn counts(registry: &Registry, input: &Input) -> Option<Counts> {
     let hot = registry.graph().hot(input.slot.index)?;
     // Only a subscription has a word for take counts.
     let counts = (input.kind == Kind::Subscription).then(|| TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)));
     let missed = counts.map_or(0, |counts| counts.missed);
-    let is_counted = registry.graph().capabilities_of(member.index, member.id).has(Capability::Losses);
-    let lost = registry.graph().record(input.slot).filter(|_| is_counted).map_or(0, |record| record.losses());
+    let lost = registry.graph().record(input.slot).map_or(0, |record| record.losses());
     registry.graph().slot_state(input.slot).map(|_| Counts { missed, lost, keeps_all: hot.doorbells() != 0 })
 }
 

@@ -5,14 +5,14 @@ use crate::commands::clean::names;
 use crate::diagnosis::cause::absent::{HOW_TO_SHARE_DOMAIN, other_shm};
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::cause::version::{older, releases, unreadable};
+use crate::diagnosis::cause::version::unreadable;
 use crate::diagnosis::cause::{duplicates, ended, isolation, network, node_state, removed, replay};
 use crate::diagnosis::copies;
 use crate::diagnosis::finding::{Cause, Finding, Level, note, ok, remark, wrong};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
-use shoal_registry::{AbandonedDomain, ContextLife, Kind, ObserveError};
+use shoal_registry::{AbandonedDomain, ContextLife, Kind, ObserveError, Release};
 use shoal_rmw::tools::DomainLocation;
 use shoal_rmw::tools::neighbours::{Neighbour, NodeOwner, neighbours};
 
@@ -84,7 +84,6 @@ fn of_running_domain(host: &Host, domain: &Domain) -> Vec<Finding> {
         }
     }
     findings.extend(copies::lately(domain));
-    findings.extend(older(&domain.snapshot));
     findings.extend(leftovers(domain));
     let nodes = count(domain.snapshot.nodes().count(), "node");
     let mut what = format!("domain {}: {nodes} of {}", domain.name, owner_name(domain.owner));
@@ -92,7 +91,7 @@ fn of_running_domain(host: &Host, domain: &Domain) -> Vec<Finding> {
         what += &format!(", {remote} of them remote");
     }
     findings.push(ok(what).brief(format!("domain {} has {nodes}", domain.name)));
-    findings.extend(releases(&domain.name, &domain.snapshot));
+    findings.push(ok(format!("domain {} runs on rmw_shoal {}", domain.name, Release::OWN)).cause(Cause::Release));
     findings
 }
 

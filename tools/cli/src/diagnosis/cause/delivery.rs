@@ -233,7 +233,10 @@ pub fn losses(end: Endpoint<'_>) -> Option<Finding> {
         Kind::Client => "response",
         _ => "message",
     };
-    let lost = count(stats.lost.filter(|lost| *lost > 0)? as usize, thing);
+    if stats.lost == 0 {
+        return None;
+    }
+    let lost = count(stats.lost as usize, thing);
     let is_upper_bound = |cause: LossCause| cause.may_overcount() || (cause == LossCause::Bounds && stats.rejected > 0);
     let bound = if stats.loss_causes.iter().any(is_upper_bound) { "at most " } else { "" };
     let (node, name) = (end.node(), &end.detail.name);

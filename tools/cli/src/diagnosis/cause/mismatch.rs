@@ -7,7 +7,7 @@ use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::role::Role;
 use crate::format::span;
 use shoal_bags::installed_type;
-use shoal_registry::{Detail, Durability, Kind, Liveliness, PolicyKind, Qos, Version, qos_compatible};
+use shoal_registry::{Detail, Durability, Kind, Liveliness, PolicyKind, Qos, qos_compatible};
 use shoal_rmw::tools::{
     QosOverride, TypeUser, advice_on_changed_type, changed_fields, configured_qos, ignores_own_context,
 };
@@ -108,13 +108,10 @@ pub fn override_for(end: Endpoint<'_>, change: QosOverride) -> Option<QosOverrid
     (obeys_overrides(end) && is_safe).then_some(table)
 }
 
-/// Whether the endpoint's plugin supports overrides, and this one cannot crash the node. Humble's rclcpp throws on
-/// TRANSIENT_LOCAL with intra-process communication, and a middleware cannot detect whether that is on.
+/// Whether this override cannot crash the node. Humble's rclcpp throws on TRANSIENT_LOCAL with intra-process
+/// communication, and a middleware cannot detect whether that is on.
 fn can_apply(end: Endpoint<'_>, table: &QosOverride) -> bool {
-    let mut contexts = end.domain.snapshot.contexts.iter();
-    let reads_tables = contexts.any(|it| it.view.id == end.detail.ctx_id && it.view.version >= Version::WITH_OVERRIDES);
-    let may_throw = end.distribution() == Some("humble") && table.durability == Some(Durability::TransientLocal);
-    reads_tables && !may_throw
+    end.distribution() != Some("humble") || table.durability != Some(Durability::TransientLocal)
 }
 
 fn keeps_matches(end: Endpoint<'_>, table: &QosOverride) -> bool {

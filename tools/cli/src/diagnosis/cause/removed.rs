@@ -55,7 +55,7 @@ fn examine(host: &Host, path: &Path) -> Vec<Finding> {
     } else if domain.is_some_and(|domain| domain.observer().has_unlinked_files()) {
         let what = format!(
             "the registry or the lock file in {} was removed while its nodes run. New nodes get the files from those \
-             nodes, but a node on an older rmw_shoal would start a second domain",
+             nodes",
             path.display()
         );
         findings.push(note(what, PREVENTION).cause(Cause::Removed));

@@ -114,10 +114,10 @@ impl Counters {
             }
             let take_counts = match detail.kind {
                 Kind::Subscription => TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)),
-                // These have no take counter, so count their recorded ages. An older release gives only 0 or 1.
+                // These have no take counter, so count their recorded ages.
                 Kind::Service | Kind::Client => {
-                    let taken = stats.ages.takes_since(AgeSum::default()).max((stats.newest_taken > 0).into());
-                    TakeCounts { taken, missed: stats.lost.unwrap_or(0) as u32 }
+                    let taken = stats.ages.takes_since(AgeSum::default());
+                    TakeCounts { taken, missed: stats.lost as u32 }
                 }
                 Kind::Publisher | Kind::Node => continue,
             };
@@ -199,7 +199,7 @@ impl Counters {
             taken_per_second: f64::from(taken) / self.seconds_since(before),
             taken,
             missed,
-            lost: now.stats.lost.unwrap_or(0).saturating_sub(old.stats.lost.unwrap_or(0)),
+            lost: now.stats.lost.saturating_sub(old.stats.lost),
             rejected: now.stats.rejected.saturating_sub(old.stats.rejected),
             since_start: now.take_counts,
             stats: now.stats,

@@ -15,7 +15,7 @@ use shoal_bags::PlayerState;
 use shoal_bridge_core::status::Status;
 use shoal_client::peek::{Lag, Peek, Responses, SamplePreview};
 use shoal_message::devices::{self, SubscriptionNote};
-use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, LossCause, Observer, RunView, SlotId};
+use shoal_registry::{ContextLife, Departed, Detail, Kind, LossCause, Observer, RunView, SlotId};
 use shoal_rmw::Deadline;
 use shoal_rmw::tools::neighbours::NodeOwner;
 use shoal_rmw::tools::{DomainName, read_note, remote_identity};
@@ -224,7 +224,7 @@ impl Domain {
         process.is_in(self.snapshot.registry)
     }
 
-    /// `None`: the context is no player, or one of an older release.
+    /// `None`: the context is no player.
     pub fn player_state(&self, context: u64) -> Option<PlayerState> {
         PlayerState::of_note(&read_note(self.observer.dir(), context, PlayerState::NOTE)?)
     }
@@ -374,12 +374,6 @@ impl<'a> Endpoint<'a> {
         timing.loads(|work| is_alone || callbacks.contains(&work))
     }
 
-    /// Whether this client records the responses that it takes.
-    pub fn counts_responses(self) -> bool {
-        let context = self.domain.snapshot.contexts.iter().find(|it| it.view.id == self.detail.ctx_id);
-        !self.is_remote() && context.is_some_and(|it| it.view.capabilities.has(Capability::Timeline))
-    }
-
     /// Whether a node of the endpoint's context subscribes to `/clock`.
     pub fn uses_sim_time(self) -> bool {
         self.domain.endpoints(Kind::Subscription, CLOCK).any(|end| end.detail.ctx_id == self.detail.ctx_id)
@@ -394,7 +388,7 @@ impl<'a> Endpoint<'a> {
         self.domain.snapshot.pid(self.detail)
     }
 
-    /// The ROS 2 distribution of the endpoint's process. `None` for tools, bridges and nodes of older releases.
+    /// The ROS 2 distribution of the endpoint's process. `None` for tools and bridges.
     pub fn distribution(self) -> Option<&'a str> {
         let contexts = &self.domain.snapshot.contexts;
         contexts.iter().find(|c| c.view.id == self.detail.ctx_id)?.view.distribution.as_deref()
@@ -469,8 +463,8 @@ impl<'a> Endpoint<'a> {
     }
 
     /// How many messages this subscription, requests this service, or responses this client has lost, although its QoS
-    /// would have kept them. `None` for a publisher, and for an older release.
-    pub fn lost(self) -> Option<u64> {
+    /// would have kept them.
+    pub fn lost(self) -> u64 {
         self.received().stats.lost
     }
 

@@ -81,7 +81,7 @@ impl<'a> Pairing<'a> {
         let age = if received.stats.newest_taken >= received.stats.since { received.age } else { None };
         let skips = received.stats.skips;
         let is_subscription = reader.detail.kind == Kind::Subscription;
-        let (lost, missed) = (received.stats.lost.unwrap_or(0), received.since_start.missed.into());
+        let (lost, missed) = (received.stats.lost, received.since_start.missed.into());
         Stages {
             published: self.senders.iter().copied().map(Published::of).collect(),
             unmatched: self.unmatched,
@@ -205,8 +205,7 @@ impl Call {
         // A `get_result` request stays unanswered until its goal ends, which is normal.
         let unanswered =
             answered_at.filter(|time| last_request > Some(*time) && !is_part(&client.detail.name, GET_RESULT));
-        let oldest_unread =
-            if client.counts_responses() { responses.iter().filter_map(|it| it.next).min() } else { None };
+        let oldest_unread = if client.is_remote() { None } else { responses.iter().filter_map(|it| it.next).min() };
         let waiting = if received.has_backlog { oldest_unread.or(last_response) } else { None };
         let response_waited = waiting.map(|time| now.saturating_sub(time));
         Call {
@@ -214,7 +213,7 @@ impl Call {
             sent: client.sent().total,
             is_untaken: services.iter().any(|service| service.received().has_backlog),
             answered,
-            received: client.counts_responses().then_some(received.since_start.taken.into()),
+            received: (!client.is_remote()).then_some(received.since_start.taken.into()),
             unanswered_for: unanswered.map(|time| now.saturating_sub(client.first_sent_after(time).unwrap_or(time))),
             was_too_early,
             handled: services.iter().filter_map(|service| service.callback()).max_by_key(|it| it.longest),

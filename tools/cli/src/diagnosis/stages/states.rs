@@ -262,7 +262,7 @@ pub struct Call {
     pub is_untaken: bool,
     /// How many responses the service has sent.
     pub answered: u64,
-    /// How many responses the client has taken. `None`: the client is remote or runs on an older release.
+    /// How many responses the client has taken. `None`: the client is remote.
     pub received: Option<u64>,
     /// The age of the oldest request after the newest response.
     pub unanswered_for: Option<u64>,
