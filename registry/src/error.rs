@@ -39,8 +39,9 @@ pub enum JoinError {
     },
     /// Living processes of the domain run on another release.
     #[error(
-        "{path} is in use by rmw_shoal {theirs}, but this process runs on {}. Two releases cannot share a domain: stop \
-         all its nodes, bridges and tools, also the ros2 daemon, and start them again on one release",
+        "{path} is in use by rmw_shoal {}, but this process runs on {}. Two releases cannot share a domain: stop all \
+         its nodes, bridges and tools, also the ros2 daemon, and start them again on one release",
+        theirs.as_other(),
         Release::OWN
     )]
     Release {

@@ -41,7 +41,10 @@ pub use graph::lookup::{Found, Graph};
 pub use graph::own_slot::OwnSlot;
 pub use graph::slots::Slots;
 pub use graph::snapshot::{Detail, Usage};
-pub use layout::{Dropped, Gone, HotCell, KnownCell, KnownSlot, Position, Record, Release, SlotState, SlotWords};
+pub use layout::{
+    Dropped, Gone, HotCell, KnownCell, KnownSlot, Position, ProxyLosses, ReaderState, Release, SlotState, SlotWords,
+    WriterState,
+};
 pub use matching::hash::{TopicHash, match_key};
 pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, HotQos, Interest};
 pub use matching::qos;

@@ -4,7 +4,6 @@
 //! `membership::lifecycle`. Every other job has a type of its own: see `parts`.
 
 use crate::diagnostics::loss_cause::LossCause;
-use crate::diagnostics::reader_stats::Skips;
 use crate::error::JoinError;
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{Found, Graph};
@@ -137,7 +136,7 @@ impl Registry {
         let map = &self.map;
         let fail = |what, source| JoinError::Io { what, path: self.dir.path().to_owned(), source };
         let id = random_u64().map_err(|e| fail("draw a random number", e))?;
-        for index in bitmap::others(map.header().taken()).map(usize::from) {
+        for index in bitmap::others(&map.header().taken).map(usize::from) {
             let is_free = || map.context(index).is_none_or(|e| e.word().state() == Some(ContextState::Free));
             if !is_free() {
                 continue;
@@ -149,7 +148,7 @@ impl Registry {
             if !is_free() {
                 continue;
             }
-            bitmap::set(map.header().taken(), index);
+            bitmap::set(&map.header().taken, index);
             crash_point!("registry.join.noted");
             map.grow_contexts(index)?;
             let Some(entry) = map.context(index) else { continue };
@@ -168,11 +167,11 @@ impl Registry {
     }
 
     /// Frees an entry for the next context. The caller has locked the entry's life byte.
-    pub(crate) fn free_entry(&self, entry: &ContextEntry<'_>, index: usize, last: u16) {
+    pub(crate) fn free_entry(&self, entry: &ContextEntry, index: usize, last: u16) {
         entry.set(ContextState::Free, last.wrapping_add(1));
         crash_point!("registry.free.freed");
-        bitmap::clear(self.map.header().taken(), index);
-        self.map.header().departures().fetch_add(1, Ordering::Relaxed);
+        bitmap::clear(&self.map.header().taken, index);
+        self.map.header().departures.fetch_add(1, Ordering::Relaxed);
     }
 
     /// The nodes, endpoints and contexts of the domain.
@@ -213,7 +212,7 @@ impl Registry {
     /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC.
     #[inline(always)]
     pub fn record_sent(&self, writer: &KnownSlot, sent_at: u64) {
-        store_sent(self.slot_words().last_sent(writer), sent_at);
+        store_sent(&self.slot_words().writer(writer).last_sent, sent_at);
         self.timeline.record(Step::Send, writer.id.index as u16, sent_at);
     }
 
@@ -221,24 +220,22 @@ impl Registry {
     #[inline(always)]
     pub fn record_taken(&self, reader: &KnownSlot, sent_at: u64) {
         let now = Deadline::now().nanos();
-        self.slot_words().record(reader).took(sent_at, now);
+        self.slot_words().reader(reader).took(sent_at, now);
         self.timeline.record(Step::Take, reader.id.index as u16, now);
     }
 
     /// Records that a reader of this context has skipped samples because newer ones filled its KEEP_LAST queue.
     #[inline(never)]
     pub fn record_skipped(&self, reader: SlotId) {
-        if let Some((record, skips)) = self.map.record(reader.index).zip(self.map.skips(reader.index)) {
-            // The time of the last take is the sample's send time plus its age at that take.
-            Skips::add(skips, record.newest().saturating_add(record.last_age()));
+        if let Some(reader) = self.map.reader(reader.index) {
+            reader.record_skip();
         }
     }
 
     /// Records that a reader of this context has lost samples although its QoS would have kept them.
     pub fn record_lost(&self, reader: SlotId, count: u64, cause: LossCause) {
-        if let Some((record, causes)) = self.map.record(reader.index).zip(self.map.loss_causes(reader.index)) {
-            causes.fetch_or(cause.bit(), Ordering::Relaxed);
-            record.lost(count);
+        if let Some(reader) = self.map.reader(reader.index) {
+            reader.count_lost(count, cause);
         }
     }
 
@@ -273,7 +270,7 @@ impl Registry {
     }
 
     #[inline]
-    pub(crate) fn entry(&self) -> Option<ContextEntry<'_>> {
+    pub(crate) fn entry(&self) -> Option<&ContextEntry> {
         self.map.reserved_context(usize::from(self.index))
     }
 
@@ -365,7 +362,7 @@ impl Registry {
     /// Counts the dead node in this slot, unless it is hidden or stands for a node of another computer.
     pub(crate) fn count_death(&self, index: u32) {
         if self.map.detail_of(index).is_some_and(|node| node.is_local_visible_node()) {
-            self.map.header().deaths().fetch_add(1, Ordering::Relaxed);
+            self.map.header().deaths.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -379,7 +376,7 @@ impl Registry {
         if self.is_forked() {
             return;
         }
-        if let Some((word, bit)) = bitmap::bit_of(self.map.header().watch(), usize::from(self.index)) {
+        if let Some((word, bit)) = bitmap::bit_of(&self.map.header().watch, usize::from(self.index)) {
             // ORDERING(registry.watch): pairs with `announce`: either the changing context sees the bit, or we see the
             // new generation.
             set_request(word, bit);
@@ -390,7 +387,7 @@ impl Registry {
     /// the first reader whose payloads stay in use. The mark lasts as long as the context.
     pub fn keep_payloads(&self) {
         if !self.is_forked() {
-            bitmap::set_once(self.map.header().holders(), usize::from(self.index));
+            bitmap::set_once(&self.map.header().holders, usize::from(self.index));
         }
     }
 }

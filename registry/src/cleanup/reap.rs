@@ -58,7 +58,7 @@ enum End {
 
 /// The reaped contexts, each with the bytes of its files.
 pub(crate) fn reaped(registry: &Registry) -> Vec<(usize, u64)> {
-    let taken = bitmap::members(registry.map.header().taken()).map(usize::from);
+    let taken = bitmap::members(&registry.map.header().taken).map(usize::from);
     taken.filter_map(|index| Some((index, registry.map.context(index)?.reaped_bytes()?))).collect()
 }
 
@@ -93,7 +93,7 @@ impl<'a> Reaper<'a> {
         let is_reaped = |i: usize| self.graph.map.context(i).is_some_and(|entry| entry.reaped_bytes().is_some());
         let is_suspect = |i: &usize| *i != usize::from(self.registry.index) && !is_reaped(*i) && !probe.is_alive(*i);
         let suspects: Vec<usize> =
-            bitmap::members(self.graph.map.header().taken()).map(usize::from).filter(is_suspect).collect();
+            bitmap::members(&self.graph.map.header().taken).map(usize::from).filter(is_suspect).collect();
         // Mark all dead contexts before reaping the first one (step 1).
         let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
         for i in dead {
@@ -154,7 +154,7 @@ impl<'a> Reaper<'a> {
         let Some(entry) = entry else {
             // A process may also have died just before it took the entry, or just after it freed it: then only its bit
             // in the bitmap is left.
-            bitmap::clear(self.graph.map.header().taken(), index);
+            bitmap::clear(&self.graph.map.header().taken, index);
             return false;
         };
         let word = entry.word();
@@ -181,13 +181,13 @@ impl<'a> Reaper<'a> {
         Announcer::of(self.graph).unwatch(index);
         entry.clear_hazards();
         crash_point!("registry.reap.cleared");
-        let kept = self.reap_slots(index, &entry, excess);
+        let kept = self.reap_slots(index, entry, excess);
         HazardScan::of(self.graph).clear_leaver(index);
         let files = ContextFiles::of(self.registry, index as u16, entry.id());
         if kept.is_empty() {
             if files.unlink() {
                 crash_point!("registry.reap.unlinked");
-                self.registry.free_entry(&entry, index, word.incarnation());
+                self.registry.free_entry(entry, index, word.incarnation());
             }
             return;
         }
@@ -201,7 +201,7 @@ impl<'a> Reaper<'a> {
     }
 
     /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
-    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, excess: &[Excess]) -> Vec<u32> {
+    fn reap_slots(&self, ctx: usize, entry: &ContextEntry, excess: &[Excess]) -> Vec<u32> {
         let id = entry.id();
         let end = if HazardScan::of(self.graph).is_leaver(ctx as u16) {
             End::Left
@@ -235,7 +235,7 @@ impl<'a> Reaper<'a> {
         let stays = |word: Word| word.state() == Some(SlotState::Closed);
         let kept = slots.iter().filter(|(_, word)| stays(*word)).map(|(index, _)| *index).collect();
         // A CLOSED slot that has its `closed_at` stamp was announced to its peers already, so skip it.
-        let has_stamp = |index| self.graph.map.closed_at(index).is_none_or(|stamp| stamp.load(Ordering::Relaxed) != 0);
+        let has_stamp = |index| self.graph.map.writer(index).is_none_or(|it| it.closed_at.load(Ordering::Relaxed) != 0);
         slots.retain(|&(index, word)| !(stays(word) && has_stamp(index)));
         Slots::of(self.registry).finish_all(&slots);
         kept
@@ -278,10 +278,10 @@ impl<'a> Reaper<'a> {
         if let Some(record) = self.graph.map.record(index) {
             record.died(Deadline::now().nanos(), end == End::Succeeded);
         }
-        if let Some(hot) = self.graph.map.hot(index).filter(|_| word.kind() == Some(Kind::Publisher)) {
+        if let Some(publisher) = self.graph.map.writer(index).filter(|_| word.kind() == Some(Kind::Publisher)) {
             // ORDERING(registry.slot): this store comes before the slot's next state, which `Endings::died` reads
             // first.
-            hot.mark_broken();
+            publisher.mark_broken();
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::diagnostics::loss_cause::LossCauses;
 use crate::diagnostics::observer::Observer;
-use crate::diagnostics::reader_stats::{AgeSum, Skips};
+use crate::diagnostics::reader_stats::{AgeSum, Skips, TakeCounts};
 use crate::graph::end_state::is_or_was;
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Copied, Detail, parse};
@@ -10,7 +10,7 @@ use crate::layout::{DetailWords, Gone, Map, SlotState, Word, seqlock};
 use crate::matching::hash::TopicHash;
 use shoal_shm::sync::{Ordering, fence};
 
-/// The statistics of a node or endpoint, copied from the record of its slot.
+/// The statistics of a node or endpoint, copied from its slot.
 #[derive(Copy, Clone, Eq, PartialEq, Debug, Default)]
 pub struct EntityStats {
     /// When the entity was created, in ns of CLOCK_MONOTONIC.
@@ -22,6 +22,8 @@ pub struct EntityStats {
     pub last_age: u64,
     /// For a subscription, service or client: the ages of everything that it has taken.
     pub ages: AgeSum,
+    /// For a subscription or service: how many samples it has taken and missed.
+    pub take_counts: TakeCounts,
     /// For a subscription: how many samples its content filter rejected.
     pub rejected: u64,
     /// For a publisher, client or service: how many of its samples were dropped because shared memory was short.
@@ -51,16 +53,22 @@ pub struct Departed {
 impl Observer {
     /// The statistics of an entity. `None` if another entity has reused its slot.
     pub fn stats(&self, of: &Detail) -> Option<EntityStats> {
-        let (cell, record) = (self.map.cell(of.slot.index)?, self.map.record(of.slot.index)?);
+        let (cell, slot) = (self.map.cell(of.slot.index)?, self.map.detail(of.slot.index)?);
         let (word, stats) = seqlock::read(cell, |_| {
-            let (rejected, newest_taken, gone) = (record.rejections(), record.newest(), record.gone());
-            let (dropped, last_age, ages, lost) = (record.drops(), record.last_age(), record.ages(), record.losses());
-            let has_causes = of.kind != Kind::Publisher;
-            let causes = self.map.loss_causes(of.slot.index).filter(|_| has_causes);
-            let loss_causes = LossCauses(causes.map_or(0, |word| word.load(Ordering::Relaxed)));
-            let skips = self.map.skips(of.slot.index).filter(|_| has_causes).map(Skips::load).unwrap_or_default();
-            let since = record.since();
-            Some(EntityStats { since, newest_taken, last_age, ages, rejected, dropped, lost, loss_causes, skips, gone })
+            let loss_causes = slot.reader.losses();
+            Some(EntityStats {
+                since: slot.record.since(),
+                newest_taken: slot.reader.newest(),
+                last_age: slot.reader.last_age(),
+                ages: slot.reader.ages(),
+                take_counts: slot.reader.take_counts(),
+                rejected: slot.reader.rejections(),
+                dropped: slot.writer.drops(),
+                lost: loss_causes.total(),
+                loss_causes,
+                skips: slot.reader.skips(),
+                gone: slot.record.gone(),
+            })
         })?;
         (word.incarnation() == of.slot.incarnation).then_some(stats)
     }
@@ -93,7 +101,7 @@ impl Map {
             ctx_id: hot.ctx_id(),
             scope: hot.qos().scope(),
         };
-        let has_taken = word.kind() == Some(Kind::Subscription) && self.record(index)?.newest() > 0;
+        let has_taken = word.kind() == Some(Kind::Subscription) && source.reader.newest() > 0;
         // ORDERING(registry.slot): Acquire; pairs with `claimed`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);

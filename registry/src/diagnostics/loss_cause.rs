@@ -1,6 +1,6 @@
 //! Why messages are lost. Endpoints record their causes in the registry, and bridges in their status.
 
-/// Why messages are lost. The value is a bit of [`LossCauses`].
+/// Why messages are lost. The value is an index into [`LossCauses`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossCause {
     /// More messages arrived than KEEP_ALL, a service or a client keeps.
@@ -81,19 +81,25 @@ impl LossCause {
     pub fn may_overcount(self) -> bool {
         matches!(self, LossCause::Keys | LossCause::Ended | LossCause::Unfiltered)
     }
-
-    pub(crate) fn bit(self) -> u64 {
-        1 << self as u64
-    }
 }
 
-/// The causes for which an endpoint has ever lost messages.
+/// How many messages an endpoint has lost for each cause.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LossCauses(pub(crate) u64);
+pub struct LossCauses(pub(crate) [u64; LossCause::ALL.len()]);
 
 impl LossCauses {
-    /// The causes, in the order of their values.
+    /// The causes that have occurred.
     pub fn iter(self) -> impl Iterator<Item = LossCause> {
-        LossCause::ALL.into_iter().filter(move |cause| self.0 & cause.bit() != 0)
+        LossCause::ALL.into_iter().filter(move |cause| self.of(*cause) > 0)
+    }
+
+    /// How many messages were lost for this cause.
+    pub fn of(self, cause: LossCause) -> u64 {
+        self.0[cause as usize]
+    }
+
+    /// How many messages were lost for any cause.
+    pub fn total(self) -> u64 {
+        self.0.into_iter().fold(0, u64::saturating_add)
     }
 }

@@ -9,6 +9,7 @@
 //! bytes, and discards the copy if the ring's slot has changed meanwhile.
 
 use crate::graph::snapshot::{Detail, Usage};
+use crate::layout::Words;
 use crate::layout::{
     ContextState, FILE, HEADER_LEN, Header, HotCell, Identity, LOCK, MAX_CONTEXTS, Map, PRESENCE, REGISTRY_LEN, Release,
 };
@@ -49,8 +50,9 @@ pub enum ObserveError {
     Open(OpenError),
     /// The domain's nodes run on another release.
     #[error(
-        "{path} belongs to rmw_shoal {theirs}, but this program belongs to {}; {alive} of its contexts are alive. Use \
+        "{path} belongs to rmw_shoal {}, but this program belongs to {}; {alive} of its contexts are alive. Use \
          the program of the same release as those nodes",
+        theirs.as_other(),
         Release::OWN
     )]
     Release {
@@ -209,7 +211,7 @@ impl Observer {
 
     /// Whether somebody has removed a file with messages of this endpoint's context.
     pub fn has_lost_segment(&self, endpoint: &Detail) -> bool {
-        self.map.header().alert().load(Ordering::Relaxed) == endpoint.ctx_id
+        self.map.header().alert.load(Ordering::Relaxed) == endpoint.ctx_id
             || self.map.has_lost_segment(endpoint.slot.index, endpoint.ctx_id, |name| !self.dir.has(name))
     }
 
@@ -255,7 +257,7 @@ impl Observer {
             index: index as u16,
             id: entry.id(),
             life,
-            has_shut_down: crate::layout::bitmap::is_marked(self.map.header().leavers(), index),
+            has_shut_down: crate::layout::bitmap::is_marked(&self.map.header().leavers, index),
             pid,
             uid,
             enclave: entry.enclave_of_any().unwrap_or_default(),
@@ -277,6 +279,11 @@ impl Observer {
         self.map.hot(index)
     }
 
+    /// The reading half of the endpoint in a slot. Its words can only be loaded.
+    pub fn reader(&self, index: u32) -> Option<&crate::ReaderState> {
+        self.map.reader(index)
+    }
+
     /// How full the domain is.
     pub fn usage(&self) -> Usage {
         self.map.usage()
@@ -284,7 +291,7 @@ impl Observer {
 
     /// A counter that increases with every change of the graph.
     pub fn graph_generation(&self) -> u64 {
-        self.map.header().graph_generation().load(Ordering::Acquire)
+        self.map.header().graph_generation.load(Ordering::Acquire)
     }
 }
 

@@ -13,8 +13,8 @@ pub struct TakeCounts {
 }
 
 impl TakeCounts {
-    /// Unpacks a value of [`HotCell::take_counts`](crate::HotCell::take_counts).
-    pub fn of(word: u64) -> TakeCounts {
+    /// Unpacks a [word](Self::word).
+    pub(crate) fn of(word: u64) -> TakeCounts {
         TakeCounts { taken: word as u32, missed: (word >> 32) as u32 }
     }
 

@@ -8,6 +8,7 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
 use crate::graph::snapshot::Detail;
+use crate::layout::WriterState;
 use crate::layout::{HotCell, SlotState, Word};
 use crate::memory::hazards::HazardScan;
 use shoal_shm::ending;
@@ -67,7 +68,7 @@ impl<'a> Endings<'a> {
     /// finishing it, or if another entity has reused the slot.
     pub fn ending(self, s: SlotId, ctx_id: u64) -> Option<Ending> {
         let (word, hot) = (self.graph.word(s.index)?, self.graph.map.hot(s.index)?);
-        let ending = ending_of(hot).filter(|_| hot.ctx_id() == ctx_id);
+        let ending = ending_of(hot, self.graph.map.writer(s.index)?).filter(|_| hot.ctx_id() == ctx_id);
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
@@ -82,7 +83,7 @@ impl<'a> Endings<'a> {
         let (word, hot) =
             (self.graph.word(s.index).filter(|word| is_same_entity(*word))?, self.graph.map.hot(s.index)?);
         let has_days = word.kind() == Some(Kind::Publisher) && hot.qos().had_days();
-        let words = self.graph.map.day_words(s.index).filter(|_| has_days)?;
+        let words = &self.graph.map.writer(s.index).filter(|_| has_days)?.days;
         let count = ending::days(words);
         if count <= known || hot.ctx_id() != ctx_id {
             return None;
@@ -106,7 +107,8 @@ impl<'a> Endings<'a> {
             _ => false,
         };
         let (Some(word), Some(hot)) = (self.graph.word(s.index), self.graph.map.hot(s.index)) else { return false };
-        let died = hot.ctx_id() == ctx_id && hot.last_of_dead().is_some();
+        let is_broken = self.graph.map.writer(s.index).is_some_and(|writer| writer.last_of_broken(hot).is_some());
+        let died = hot.ctx_id() == ctx_id && is_broken;
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
@@ -149,16 +151,16 @@ impl<'a> Endings<'a> {
 }
 
 /// Whether this slot is a publisher that has ended its stream or a day. Some readers want to be notified of that.
-pub(crate) fn has_ended(word: Word, hot: &HotCell) -> bool {
-    word.kind() == Some(Kind::Publisher) && (ending_of(hot).is_some() || hot.qos().had_days())
+pub(crate) fn has_ended(word: Word, hot: &HotCell, writer: &WriterState) -> bool {
+    word.kind() == Some(Kind::Publisher) && (ending_of(hot, writer).is_some() || hot.qos().had_days())
 }
 
-/// How the stream ended, according to the publisher's hot cell. The caller must check that the slot was not reused.
-fn ending_of(hot: &HotCell) -> Option<Ending> {
+/// How the stream ended, according to its publisher. The caller must check that the slot was not reused.
+fn ending_of(hot: &HotCell, writer: &WriterState) -> Option<Ending> {
     if let Some(last) = hot.last_of_finished() {
         return Some(Ending::Finished(last));
     }
-    hot.last_of_dead().map(Ending::Broken)
+    writer.last_of_broken(hot).map(Ending::Broken)
 }
 
 /// Whether the slot still belongs to the entity `s`, or is free and last belonged to `s`.

@@ -128,6 +128,8 @@ pub struct Registration<'a> {
     /// Flags that the caller can read back from [`Detail::flags`](crate::Detail::flags). This crate interprets only
     /// [`FLAG_REMOTE`](crate::FLAG_REMOTE) and [`FLAG_PASSIVE`](crate::FLAG_PASSIVE).
     pub flags: u64,
+    /// With [`FLAG_REMOTE`](crate::FLAG_REMOTE): identifies the computer of the entity that this one stands for.
+    pub site: u64,
 }
 
 impl<'a> Registration<'a> {
@@ -142,6 +144,7 @@ impl<'a> Registration<'a> {
             qos: Qos::default(),
             endpoint: 0,
             flags: 0,
+            site: 0,
         }
     }
 }

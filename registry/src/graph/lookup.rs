@@ -10,7 +10,8 @@ use crate::graph::snapshot::{Detail, Usage};
 use crate::graph::topic_index::{MAX_LIST, TopicIndex};
 use crate::layout::bitmap::{bits, is_marked};
 use crate::layout::{
-    BLOCK, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, generation_index, seqlock,
+    BLOCK, ContextEntry, ContextState, DetailWords, HotCell, Map, ReaderState, SlotState, Word, WriterState,
+    generation_index, seqlock,
 };
 use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::FLAG_REMOTE;
@@ -73,16 +74,21 @@ impl<'a> Graph<'a> {
         self.word(s.index).filter(|word| word.incarnation() == s.incarnation && word.is_readable())?.state()
     }
 
-    /// The statistics record of a slot, which only the slot's owner updates. The owner must not leave while it uses
-    /// the record.
+    /// The reading half of the endpoint in a slot. `None` for an index that was never in use.
     #[inline]
-    pub fn record(self, s: SlotId) -> Option<Record<'a>> {
-        self.map.record(s.index)
+    pub fn reader(self, index: u32) -> Option<&'a ReaderState> {
+        self.map.reader(index)
+    }
+
+    /// The writing half of the endpoint in a slot. `None` for an index that was never in use.
+    #[inline]
+    pub fn writer(self, index: u32) -> Option<&'a WriterState> {
+        self.map.writer(index)
     }
 
     /// The last response that a reliable KEEP_ALL client has read, if that response came from `service`.
     pub fn last_response(self, client: SlotId, service: SlotId) -> Option<crate::Position> {
-        let position = crate::Position(shoal_shm::credit::acked(self.map.last_response(client.index)?));
+        let position = crate::Position(shoal_shm::credit::acked(&self.map.reader(client.index)?.last_response));
         position.is_of(service).then_some(position)
     }
 
@@ -234,7 +240,7 @@ impl<'a> Graph<'a> {
     /// data writer waits for it or keeps a sample for it.
     #[inline]
     pub fn has_shut_down(self, endpoint: &HotCell) -> bool {
-        is_marked(self.map.header().leavers(), usize::from(endpoint.owner().0))
+        is_marked(&self.map.header().leavers, usize::from(endpoint.owner().0))
     }
 
     /// How full the domain is, for tools and tests.
@@ -243,7 +249,7 @@ impl<'a> Graph<'a> {
     }
 
     fn live_ids(self) -> Vec<Option<u64>> {
-        let id = |e: ContextEntry<'_>| (e.word().state() == Some(ContextState::Live)).then(|| e.id());
+        let id = |e: &ContextEntry| (e.word().state() == Some(ContextState::Live)).then(|| e.id());
         (0..self.map.header().contexts_high()).map(|i| self.map.context(i).and_then(id)).collect()
     }
 
@@ -262,6 +268,11 @@ impl<'a> Graph<'a> {
     /// The flags with which a visible slot was registered. `None` in the same cases as [`qos_of`](Self::qos_of).
     pub fn flags_of(self, s: SlotId) -> Option<u64> {
         Some(self.words_of(s)?.flags())
+    }
+
+    /// The [site](crate::Registration::site) of a proxy. `None` if another entity has reused the slot.
+    pub fn site_of(self, s: SlotId) -> Option<u64> {
+        Some(self.words_of(s)?.site())
     }
 
     /// Whether a visible slot has this name. `None` in the same cases as [`qos_of`](Self::qos_of).
@@ -296,7 +307,7 @@ impl<'a> Graph<'a> {
     /// The graph generation at which a CLOSED slot was closed (its `closed_at` stamp). A slot that has no stamp yet
     /// counts as the newest.
     pub(crate) fn closing_order(self, slot: u32) -> u64 {
-        match self.map.closed_at(slot).map_or(0, |stamp| stamp.load(Ordering::Relaxed)) {
+        match self.map.writer(slot).map_or(0, |writer| writer.closed_at.load(Ordering::Relaxed)) {
             0 => u64::MAX,
             stamp => stamp,
         }
@@ -305,7 +316,7 @@ impl<'a> Graph<'a> {
     /// The word that locates a publisher's table with a ring for each key. Only the publisher writes it. It is valid
     /// only if the publisher [has keys](crate::HotQos::is_keyed), and for a reader that has seen one of its samples.
     pub fn key_table(self, s: SlotId) -> Option<&'a AtomicU64> {
-        self.map.key_table(s.index)
+        Some(&self.map.writer(s.index)?.key_table)
     }
 
     /// The publishers of the graph, and the ended ones that were created at `since` or later and still have slots.
@@ -344,20 +355,20 @@ impl<'a> Graph<'a> {
     /// A counter that increases with every change of the graph.
     #[inline]
     pub fn graph_generation(self) -> u64 {
-        load_generation(self.map.header().graph_generation())
+        load_generation(&self.map.header().graph_generation)
     }
 
     /// How many contexts have left the domain. When the count changes, this process may still have memory of a departed
     /// context mapped.
     #[inline]
     pub fn departures(self) -> u64 {
-        self.map.header().departures().load(Ordering::Relaxed)
+        self.map.header().departures.load(Ordering::Relaxed)
     }
 
     /// How many local nodes that are not hidden have ended without a shutdown and not with status 0, or were reported
     /// as failed. A node may count twice. The count increases before the node leaves the graph.
     pub fn deaths(self) -> u64 {
-        self.map.header().deaths().load(Ordering::Relaxed)
+        self.map.header().deaths.load(Ordering::Relaxed)
     }
 }
 

@@ -180,8 +180,8 @@ impl<'a> OwnSlot<'a> {
     /// needed: with an outdated limit, an evictor only keeps a sample longer, or evicts one that late joiners then
     /// count as lost.
     pub fn limit_history(self, samples: u32) {
-        if let Some(word) = self.registry.map.history(self.slot.index) {
-            self.if_owned(|_| word.store(samples.into(), Ordering::Relaxed));
+        if let Some(writer) = self.registry.map.writer(self.slot.index) {
+            self.if_owned(|_| writer.history.store(samples.into(), Ordering::Relaxed));
             self.set_flag(LIMITED, true);
         }
     }
@@ -189,41 +189,37 @@ impl<'a> OwnSlot<'a> {
     /// Finishes a local publisher's stream after its last committed sample. The caller then notifies the readers, as
     /// after a commit.
     pub fn finish(self) {
-        self.end(HotCell::finish);
+        self.if_owned(HotCell::finish);
     }
 
     /// Like [`finish`](Self::finish), but readers find the stream broken.
     pub fn mark_broken(self) {
-        self.end(HotCell::mark_broken);
-    }
-
-    fn end(self, how: fn(&HotCell)) {
-        if let Some((_, hot)) = self.owned_cells() {
-            how(hot);
+        if let Some(writer) = self.registry.map.writer(self.slot.index) {
+            self.if_owned(|_| writer.mark_broken());
         }
     }
 
     /// Ends `day` of a publisher of this context after its sample `last`. Days count from 1. The caller then notifies
     /// the readers, as after a commit. Only one thread at a time may do this for a publisher.
     pub fn end_day(self, day: u64, last: u64) {
-        if let (Some(words), Some((_, hot))) = (self.registry.map.day_words(self.slot.index), self.owned_cells()) {
+        if let (Some(writer), Some((_, hot))) = (self.registry.map.writer(self.slot.index), self.owned_cells()) {
             // Set the bit before the count changes: readers read the count only if they find the bit.
             hot.flags().fetch_or(DAYS, Ordering::Relaxed);
-            ending::end_day(words, day, last);
+            ending::end_day(&writer.days, day, last);
         }
     }
 
     /// This reader's record of *dropped* data writers: ended ones that were freed before it had read all their samples.
-    pub fn dropped(self) -> Option<Dropped<'a>> {
-        self.registry.map.dropped(self.slot.index)
+    pub fn dropped(self) -> Option<&'a Dropped> {
+        Some(&self.registry.map.reader(self.slot.index)?.dropped)
     }
 
     /// Records that a client has read the responses of `service` up to `sequence`, so that their memory may be reused.
     /// If the client dies before this store, the service waits for it until its slot is freed.
     pub fn acknowledge_response(self, service: SlotId, sequence: u64) {
-        if let Some(word) = self.registry.graph().map.last_response(self.slot.index) {
+        if let Some(client) = self.registry.map.reader(self.slot.index) {
             // A service that waits for room polls, so it never asks for a wake-up.
-            let _ = credit::acknowledge(word, Position::new(service, sequence).0, &AtomicU64::new(0));
+            let _ = credit::acknowledge(&client.last_response, Position::new(service, sequence).0, &AtomicU64::new(0));
         }
     }
 

@@ -161,8 +161,8 @@ impl<'a> Slots<'a> {
     fn finish_closing(self, search: &Search<'_>, index: u32, word: Word) {
         Announcer::of(self.graph).announce_slot(search, index, word);
         crash_point!("registry.close.announced");
-        if let Some(stamp) = self.graph.map.closed_at(index) {
-            stamp.store(self.graph.graph_generation().max(1), Ordering::Relaxed);
+        if let Some(writer) = self.graph.map.writer(index) {
+            writer.closed_at.store(self.graph.graph_generation().max(1), Ordering::Relaxed);
         }
     }
 
@@ -244,15 +244,8 @@ impl<'a> Slots<'a> {
                 self.registry.id,
             );
         }
-        for (word, value) in self.graph.map.detail(index).unwrap_or(&[]).iter().zip(detail.0) {
-            word.store(value, Ordering::Relaxed);
-        }
-        let dropped = self.graph.map.dropped(index).map_or(&[][..], |dropped| dropped.0);
-        for word in self.graph.map.day_words(index).into_iter().flatten().chain(dropped) {
-            word.store(0, Ordering::Relaxed);
-        }
-        if let Some(record) = self.graph.map.record(index) {
-            record.begin(Deadline::now().nanos());
+        if let Some(slot) = self.graph.map.detail(index) {
+            slot.fill(detail, Deadline::now().nanos());
         }
     }
 

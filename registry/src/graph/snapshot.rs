@@ -41,6 +41,8 @@ pub struct Detail {
     pub gid: Gid,
     /// The caller's flags, as registered.
     pub flags: u64,
+    /// See [`Registration::site`](crate::Registration::site).
+    pub site: u64,
     /// The scope of the owning context.
     pub scope: Scope,
 }
@@ -59,7 +61,7 @@ impl Detail {
     /// Whether this is a passive subscription, or the node of such subscriptions. A passive subscription stays in the
     /// state JOINING. So publishers of every release send to it, but no graph query, event or bridge sees it.
     pub fn is_passive(&self) -> bool {
-        self.flags & (FLAG_PASSIVE | FLAG_REMOTE) == FLAG_PASSIVE
+        self.flags & FLAG_PASSIVE != 0
     }
 
     /// Whether this is a node whose death matters: it is not hidden, and does not stand for a node of another computer.
@@ -139,6 +141,7 @@ pub(crate) fn parse(index: u32, c: &Copied) -> Option<Detail> {
         qos: c.words.qos()?,
         gid: gid(c.ctx_id, kind, endpoint),
         flags: c.words.flags(),
+        site: c.words.site(),
         scope: c.scope,
     })
 }

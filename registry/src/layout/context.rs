@@ -1,58 +1,70 @@
 //! A context entry: which process joined, its doorbells, and its [hazards](shoal_shm::hazard).
 //!
-//! ```text
-//! words   0        state:8 | incarnation:16
-//!         1        ctx_id        2   pid | uid << 32
-//!         3, 4     turn cell of a lock-step run (the player writes word 3)
-//!         5        capabilities
-//!         6, 7     report cell of a lock-step run (the player writes word 7)
-//!         8..16    doorbells (two a word; any peer may ring)
-//!        16..80    hazard words (the context's own)
-//!        80..112   enclave, NUL-padded
-//!       112, 113   ctx_id again; the name of the ROS 2 distribution
-//!       114        the version of rmw_shoal
-//!       115        of a reaped context that stays for its readers: low half of ctx_id:32 | KiB of its files:32
-//!       116        ctx_id again, once the process exits with status 0
-//!       117        low half of ctx_id:32 | inode number of the process's PID namespace:32
-//!       118        the newest invitation to read ahead (any publisher may write it)
-//!       119        ctx_id again, if the process fails with its exit status
-//!       120        ctx_id again, once the process is asked to stop
-//! ```
 //! Only the process that has locked the context's life byte (see `liveness`) changes the entry: the context itself, or
-//! its reaper. The words that are marked above as written by others are the exceptions.
-//!
-//! Older releases do not reset the words that they do not know. So most newer words come with a copy of `ctx_id`, and
-//! are valid only if it matches the entry's.
+//! its reaper. The fields name the exceptions.
 //!
 //! The hazard words are in the registry, because a writer would otherwise have to map a segment of every reader.
 
 use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};
+use super::words::{Words, words};
 use crate::diagnostics::distribution::{distribution_of_word, own_distribution_word};
 use shoal_shm::doorbell::{DOORBELLS, Doorbells};
 use shoal_shm::sync::{AtomicU64, EXHAUSTIVE, Ordering, fence, halves};
 use shoal_shm::turn::{ReportCell, TurnCell};
 
-const WORDS: usize = CONTEXT_LEN / 8;
-const STATE: usize = 0;
-const ID: usize = 1;
-const PROCESS: usize = 2;
-const TURN_AT: usize = 3;
-const REPORT_AT: usize = 6;
-const DOORBELLS_AT: usize = 8;
-const DOORBELL_WORDS: usize = DOORBELLS / 2;
-const HAZARD: usize = 16;
-const ENCLAVE: usize = HAZARD + HAZARDS;
 /// The words for the enclave name. Loom models explore all interleavings, so they use a shorter name.
 const ENCLAVE_WORDS: usize = if EXHAUSTIVE { 3 } else { 32 };
-const DISTRIBUTION_OWNER: usize = ENCLAVE + ENCLAVE_WORDS;
-const DISTRIBUTION: usize = DISTRIBUTION_OWNER + 1;
-const REAPED: usize = DISTRIBUTION + 2;
-const SUCCEEDED: usize = REAPED + 1;
-const PID_NAMESPACE: usize = SUCCEEDED + 1;
-const INVITATION: usize = PID_NAMESPACE + 1;
-const STATUS_COUNTS: usize = INVITATION + 1;
-const ASKED_TO_STOP: usize = STATUS_COUNTS + 1;
+
+words! {
+    /// One entry of the context table.
+    pub(crate) struct ContextEntry {
+        /// A [`CtxWord`].
+        state: AtomicU64,
+        id: AtomicU64,
+        /// `{uid:32 | pid:32}`.
+        process: AtomicU64,
+        /// The id of the last owner that was asked to stop. A black box reads it after that owner has ended.
+        last_asked_to_stop: AtomicU64,
+        lock_step: LockStep,
+        /// Two doorbells in each word. Any peer may ring them.
+        doorbells: [AtomicU64; DOORBELLS / 2],
+        hazards: [AtomicU64; HAZARDS],
+        /// The name of the enclave, padded with NUL.
+        enclave: [AtomicU64; ENCLAVE_WORDS],
+        facts: Facts,
+    }
+}
+
+words! {
+    /// A [`TurnCell`] and a [`ReportCell`]. The player of a lock-step run writes `given` and `inspected`.
+    struct LockStep {
+        given: AtomicU64,
+        finished: AtomicU64,
+        concerns: AtomicU64,
+        inspected: AtomicU64,
+    }
+}
+
+words! {
+    /// The words that are 0 until the owner has something to store there.
+    struct Facts {
+        /// The name of the ROS 2 distribution.
+        distribution: AtomicU64,
+        /// The inode number of the process's PID namespace.
+        pid_namespace: AtomicU64,
+        /// 1 if the process fails with an exit status other than 0.
+        status_counts: AtomicU64,
+        /// 1 once the process exits with status 0.
+        succeeded: AtomicU64,
+        /// Of a reaped context that stays for its readers: 1 more than the bytes of its files.
+        reaped_bytes: AtomicU64,
+        /// The newest invitation to read ahead. Any publisher may write it.
+        invitation: AtomicU64,
+    }
+}
+
+const _: () = assert!(ContextEntry::LEN * 8 <= CONTEXT_LEN);
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -107,19 +119,10 @@ trait Strength {
 struct Full;
 impl Strength for Full {}
 
-/// One entry of the context table.
-#[derive(Copy, Clone)]
-pub(crate) struct ContextEntry<'a>(&'a [AtomicU64; WORDS]);
-
-impl<'a> ContextEntry<'a> {
-    #[inline]
-    pub(crate) fn of(words: &'a [AtomicU64]) -> Option<ContextEntry<'a>> {
-        Some(ContextEntry(words.get(..WORDS)?.try_into().ok()?))
-    }
-
+impl ContextEntry {
     pub(crate) fn word(&self) -> CtxWord {
         // ORDERING(registry.context): Acquire; pairs with `set`, so id and enclave are those of this state.
-        CtxWord(self.0[STATE].load(Ordering::Acquire))
+        CtxWord(self.state.load(Ordering::Acquire))
     }
 
     pub(crate) fn set(&self, state: ContextState, incarnation: u16) {
@@ -127,74 +130,77 @@ impl<'a> ContextEntry<'a> {
     }
 
     fn set_with<S: Strength>(&self, state: ContextState, incarnation: u16) {
-        self.0[STATE].store(CtxWord::new(state, incarnation).0, S::STATE);
+        self.state.store(CtxWord::new(state, incarnation).0, S::STATE);
     }
 
     pub(crate) fn id(&self) -> u64 {
-        self.0[ID].load(Ordering::Relaxed)
+        self.id.load(Ordering::Relaxed)
     }
 
     /// The process id and user id of the context, as the context's own namespaces number them.
     pub(crate) fn process(&self) -> (u32, u32) {
-        let word = self.0[PROCESS].load(Ordering::Relaxed);
+        let word = self.process.load(Ordering::Relaxed);
         (word as u32, (word >> 32) as u32)
     }
 
+    /// Loads a word of the context `id`. `None` if the word is 0, or another context has this entry now.
+    fn load_of(&self, id: u64, word: &AtomicU64) -> Option<u64> {
+        let value = word.load(Ordering::Relaxed);
+        // ORDERING(registry.context): pairs with `claimed`: after a value of the next owner, this sees that owner's id.
+        fence(Ordering::Acquire);
+        (value != 0 && self.id() == id).then_some(value)
+    }
+
     /// The PID namespace of the context `id`. `None` if that context has named none, or has left.
-    pub(crate) fn pid_namespace(&self, id: u64) -> Option<u32> {
-        let word = self.0[PID_NAMESPACE].load(Ordering::Relaxed);
-        (word >> 32 == u64::from(id as u32)).then_some(word as u32)
+    pub(crate) fn pid_namespace(&self, id: u64) -> Option<u64> {
+        self.load_of(id, &self.facts.pid_namespace)
     }
 
     pub(crate) fn set_pid_namespace(&self, inode: u32) {
-        self.0[PID_NAMESPACE].store(self.id() << 32 | u64::from(inode), Ordering::Relaxed);
+        self.facts.pid_namespace.store(inode.into(), Ordering::Relaxed);
     }
 
     /// The ROS 2 distribution of the context `id`. `None` if that context has named none, or has left.
     pub(crate) fn distribution(&self, id: u64) -> Option<String> {
-        let name = distribution_of_word(self.0[DISTRIBUTION].load(Ordering::Relaxed));
-        name.filter(|_| self.0[DISTRIBUTION_OWNER].load(Ordering::Relaxed) == id)
+        distribution_of_word(self.load_of(id, &self.facts.distribution)?)
     }
 
     /// The bytes in the files of a dead context of which only closed data writers are left. `None` for any other
     /// context, and while a reaper is at work. The result is only a hint, by which a reaper chooses the contexts that
     /// it locks and checks.
     pub(crate) fn reaped_bytes(&self) -> Option<u64> {
-        let word = self.0[REAPED].load(Ordering::Relaxed);
-        let is_valid = self.word().state() == Some(ContextState::Dead) && word >> 32 == u64::from(self.id() as u32);
-        (is_valid && word != 0).then_some(u64::from(word as u32) << 10)
+        let bytes = self.facts.reaped_bytes.load(Ordering::Relaxed).checked_sub(1);
+        bytes.filter(|_| self.word().state() == Some(ContextState::Dead))
     }
 
     pub(crate) fn set_reaped_bytes(&self, bytes: Option<u64>) {
-        let word = bytes.map_or(0, |bytes| self.id() << 32 | (bytes >> 10).min(u32::MAX.into()));
-        self.0[REAPED].store(word, Ordering::Relaxed);
+        self.facts.reaped_bytes.store(bytes.map_or(0, |bytes| bytes.saturating_add(1)), Ordering::Relaxed);
     }
 
     pub(crate) fn set_succeeded(&self) {
-        self.0[SUCCEEDED].store(self.id(), Ordering::Relaxed);
+        self.facts.succeeded.store(1, Ordering::Relaxed);
     }
 
     /// Whether the process of this dead context has exited with status 0. The reaper has learnt of the end from the
     /// kernel, so it sees everything that the process stored before.
     pub(crate) fn has_succeeded(&self) -> bool {
-        self.0[SUCCEEDED].load(Ordering::Relaxed) == self.id()
+        self.facts.succeeded.load(Ordering::Relaxed) != 0
     }
 
     pub(crate) fn set_status_counts(&self) {
-        self.0[STATUS_COUNTS].store(self.id(), Ordering::Relaxed);
+        self.facts.status_counts.store(1, Ordering::Relaxed);
     }
 
     pub(crate) fn status_counts(&self, id: u64) -> bool {
-        self.0[STATUS_COUNTS].load(Ordering::Relaxed) == id
+        self.load_of(id, &self.facts.status_counts).is_some()
     }
 
     pub(crate) fn set_asked_to_stop(&self) {
-        self.0[ASKED_TO_STOP].store(self.id(), Ordering::Relaxed);
+        self.last_asked_to_stop.store(self.id(), Ordering::Relaxed);
     }
 
-    /// The word outlasts the context `id`, until a later owner of the entry is asked to stop.
     pub(crate) fn was_asked_to_stop(&self, id: u64) -> bool {
-        self.0[ASKED_TO_STOP].load(Ordering::Relaxed) == id
+        self.last_asked_to_stop.load(Ordering::Relaxed) == id
     }
 
     /// Fills everything but the state. The caller has set CLAIMED. Returns false if the enclave name does not fit.
@@ -207,50 +213,45 @@ impl<'a> ContextEntry<'a> {
         if !write_text(&mut text, enclave) {
             return false;
         }
+        self.id.store(id, Ordering::Relaxed);
         S::claimed();
-        self.0[ID].store(id, Ordering::Relaxed);
-        self.0[PROCESS].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
-        self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
-        self.0[DISTRIBUTION].store(own_distribution_word(), Ordering::Relaxed);
-        for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
+        self.process.store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
+        self.lock_step.clear();
+        self.clear_hazards();
+        for (word, value) in self.enclave.iter().zip(text) {
             word.store(value, Ordering::Relaxed);
         }
-        // The entry's previous owner may have died in a lock-step run, which the new owner is not a member of.
-        for word in &self.0[TURN_AT..TURN_AT + 2] {
-            word.store(0, Ordering::Relaxed);
-        }
-        self.clear_hazards();
+        self.facts.clear();
+        self.facts.distribution.store(own_distribution_word(), Ordering::Relaxed);
         true
     }
 
     /// Clears all hazards: no thread of this context reads a payload now.
     pub(crate) fn clear_hazards(&self) {
-        for w in self.hazards() {
-            w.store(0, Ordering::Relaxed);
-        }
+        self.hazards.clear();
     }
 
     /// The context's doorbells. `None` in models, which cannot split a word in two.
     #[inline]
-    pub(crate) fn doorbells(&self) -> Option<Doorbells<'a>> {
-        halves(&self.0[DOORBELLS_AT..DOORBELLS_AT + DOORBELL_WORDS])?.try_into().ok().map(Doorbells)
+    pub(crate) fn doorbells(&self) -> Option<Doorbells<'_>> {
+        halves(&self.doorbells)?.try_into().ok().map(Doorbells)
     }
 
     #[inline]
-    pub(crate) fn turn_cell(&self) -> TurnCell<'a> {
-        TurnCell::new(&self.0[TURN_AT], &self.0[TURN_AT + 1])
+    pub(crate) fn turn_cell(&self) -> TurnCell<'_> {
+        TurnCell::new(&self.lock_step.given, &self.lock_step.finished)
     }
 
-    pub(crate) fn report_cell(&self) -> ReportCell<'a> {
-        ReportCell::new(&self.0[REPORT_AT], &self.0[REPORT_AT + 1])
+    pub(crate) fn report_cell(&self) -> ReportCell<'_> {
+        ReportCell::new(&self.lock_step.concerns, &self.lock_step.inspected)
     }
 
-    pub(crate) fn invitation(&self) -> &'a AtomicU64 {
-        &self.0[INVITATION]
+    pub(crate) fn invitation(&self) -> &AtomicU64 {
+        &self.facts.invitation
     }
 
-    pub(crate) fn hazards(&self) -> &'a [AtomicU64] {
-        &self.0[HAZARD..HAZARD + HAZARDS]
+    pub(crate) fn hazards(&self) -> &[AtomicU64] {
+        &self.hazards
     }
 
     /// The enclave of a live context. `None` when the entry was reused during the read, or is damaged.
@@ -267,8 +268,7 @@ impl<'a> ContextEntry<'a> {
         if !before.state().is_some_and(is_filled) {
             return None;
         }
-        let words: Vec<u64> =
-            self.0[ENCLAVE..ENCLAVE + ENCLAVE_WORDS].iter().map(|w| w.load(Ordering::Relaxed)).collect();
+        let words: Vec<u64> = self.enclave.iter().map(|w| w.load(Ordering::Relaxed)).collect();
         // ORDERING(registry.context): pairs with `claimed`.
         fence(Ordering::Acquire);
         (self.word() == before).then(|| read_text(&words)).flatten()
@@ -285,10 +285,11 @@ mod models {
     const NEW: &str = "/b/b/b/b/b";
 
     /// A context leaves and a second context takes its entry, while a third context reads the entry.
-    fn next_context<S: Strength + 'static>(read: fn(ContextEntry<'_>)) {
-        let words: Arc<Vec<AtomicU64>> = Arc::new((0..WORDS).map(|_| AtomicU64::new(0)).collect());
+    fn next_context<S: Strength + 'static>(read: fn(&ContextEntry)) {
+        let words: Arc<Vec<AtomicU64>> = Arc::new((0..ContextEntry::LEN).map(|_| AtomicU64::new(0)).collect());
         let entry = ContextEntry::of(&words).expect("a whole entry");
         entry.fill(1, 0, 0, OLD);
+        entry.set_pid_namespace(1);
         entry.set(ContextState::Live, 0);
         let theirs = words.clone();
         let newcomer = thread::spawn(move || {
@@ -296,23 +297,28 @@ mod models {
             entry.set_with::<S>(ContextState::Free, 1);
             entry.set_with::<S>(ContextState::Claimed, 1);
             entry.fill_with::<S>(2, 0, 0, NEW);
+            entry.set_pid_namespace(2);
             entry.set_with::<S>(ContextState::Live, 1);
         });
         read(entry);
         newcomer.join().expect("the newcomer");
     }
 
-    fn read_id(entry: ContextEntry<'_>) {
+    fn read_id(entry: &ContextEntry) {
         if entry.word() == CtxWord::new(ContextState::Live, 1) {
             assert_eq!(entry.id(), 2, "{EARLY}");
         }
     }
 
-    fn read_enclave(entry: ContextEntry<'_>) {
+    fn read_namespace(entry: &ContextEntry) {
+        assert_ne!(entry.pid_namespace(1), Some(2), "{FOREIGN}");
+    }
+
+    fn read_enclave(entry: &ContextEntry) {
         is_whole(entry.enclave());
     }
 
-    fn read_any_enclave(entry: ContextEntry<'_>) {
+    fn read_any_enclave(entry: &ContextEntry) {
         is_whole(entry.enclave_of_any());
     }
 
@@ -321,6 +327,7 @@ mod models {
     }
 
     const EARLY: &str = "a living context without its id";
+    const FOREIGN: &str = "a word of the next owner";
     const MIXED: &str = "a mixture of two enclaves";
 
     struct WeakState;
@@ -339,12 +346,14 @@ mod models {
             claim: "a process that sees a context live sees its id, and the enclave of one context or none",
             scenes: [
                 || next_context::<Full>(read_id),
+                || next_context::<Full>(read_namespace),
                 || next_context::<Full>(read_enclave),
                 || next_context::<Full>(read_any_enclave),
             ],
             twins: [
                 "the Release of the state": || next_context::<WeakState>(read_id) => EARLY,
                 "the fence after CLAIMED": || next_context::<NoFence>(read_enclave) => MIXED,
+                "the fence after the id": || next_context::<NoFence>(read_namespace) => FOREIGN,
             ],
         }
     }

@@ -1,151 +1,173 @@
-//! The detail slot: what graph queries show. A reader copies it whole under the slot's directory word (a seqlock), and
-//! then validates the copy.
-//!
-//! ```text
-//! words   0..32   topic, service or node name, NUL-padded
-//!        32..64   type name, or the node's namespace
-//!        64       node: a slot in one word (`SlotId::word`), or 0
-//!        65       version of the type hash
-//!        66..70   type hash
-//!        70..78   QoS: history, depth, reliability, durability, liveliness, deadline, lifespan, lease
-//!        78       flags of the caller that registered the entity
-//!        79       closed at: graph generation when a data writer closed, 0 until then; not part of a copy
-//!        80..88   ends of a publisher's days (`shoal_shm::ending`); not part of a copy
-//!        80       of any other endpoint: the causes of its losses, one bit each
-//!        81..83   of a subscription: when it last skipped samples, and the longest time between two skips (`Skips`)
-//!        83       of a subscription: its request to read ahead (`wakeup::invitations`)
-//!        84       of a reliable KEEP_ALL client: the last response that it has read (`Position`)
-//!        88..96   the record (`layout::record`); not part of a copy, like all later words
-//!        96       of a publisher: the descriptor of its key table
-//!        97       of a data writer: when it sent its newest sample
-//!        98       of a publisher with a limited history: how many samples it keeps for late joiners
-//!       104..108  of a publisher: its transfers (`shoal_shm::read_ahead`)
-//!        98..128  of a reader: the data writers that were dropped (`layout::dropped`)
-//! ```
+//! The detail slot of a node or endpoint: its description, which graph queries show, and its state.
 
+use super::reader_state::ReaderState;
+use super::record::Record;
+use super::sizes::DETAIL_LEN;
+use super::words::{Words, words};
+use super::writer_state::WriterState;
 use crate::graph::entity::{Registration, SlotId};
 use crate::graph::identity::TypeHash;
-use crate::matching::hot_qos::{FLAG_LENIENT, FLAG_REMOTE};
+use crate::matching::hot_qos::FLAG_LENIENT;
 use crate::matching::qos::{QOS_WORDS, Qos, from_words, to_words};
-use shoal_shm::sync::{AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU64, EXHAUSTIVE, Ordering};
 
-/// How many words of a detail slot are copied.
-pub(crate) const DETAIL_WORDS: usize = 80;
-/// The word that says when a data writer closed. This word and those after it may change while the slot belongs to the
-/// same entity.
-pub(crate) const CLOSED_AT: usize = 79;
-/// The causes of a reader's losses. The word overlaps [`DAYS`], which only publishers use, and is cleared with them.
-pub(crate) const LOSS_CAUSES: usize = 80;
-/// When a subscription has skipped samples. These words overlap [`DAYS`] too.
-pub(crate) const SKIPS: std::ops::Range<usize> = 81..83;
-/// A subscription's request to read ahead.
-pub(crate) const READ_AHEAD_REQUEST: usize = 83;
-/// The last response that a client has read.
-pub(crate) const LAST_RESPONSE: usize = 84;
-/// The descriptor of a publisher's key table, after the record.
-pub(crate) const KEY_TABLE: usize = 96;
-/// When a data writer sent its newest sample.
-pub(crate) const LAST_SENT: usize = 97;
-/// How many samples a publisher keeps for late joiners, if it has limited them.
-pub(crate) const HISTORY: usize = 98;
-/// A publisher's transfers, in a cache line of their own. They overlap a reader's words for dropped data writers, and
-/// are cleared with those.
-pub(crate) const TRANSFERS: std::ops::Range<usize> = 104..104 + shoal_shm::read_ahead::WORDS;
-/// The words that say where a publisher's days ended.
-pub(crate) const DAYS: std::ops::Range<usize> = 80..80 + shoal_shm::ending::WORDS;
 /// Longest name, type name or namespace in bytes.
 pub(crate) const MAX_NAME: usize = 255;
+const NAME_WORDS: usize = (MAX_NAME + 1) / 8;
 
-const NAME: usize = 0;
-const TYPE: usize = 32;
-const NODE: usize = 64;
-const HASH: usize = 65;
-const QOS: usize = 70;
-const FLAGS: usize = 78;
+words! {
+    /// The first three parts each begin a cache line.
+    pub(crate) struct DetailSlot {
+        pub(crate) description: Description,
+        pub(crate) writer: WriterState,
+        pub(crate) reader: ReaderState,
+        pub(crate) record: Record,
+    }
+}
 
-/// A private copy of a detail slot, whose values are not checked yet.
-pub(crate) struct DetailWords(pub(crate) [u64; DETAIL_WORDS]);
+const _: () = assert!(EXHAUSTIVE || DetailSlot::LEN * 8 == DETAIL_LEN);
+const _: () = assert!(Description::LEN.is_multiple_of(8) && WriterState::LEN.is_multiple_of(8));
+
+words! {
+    /// What an entity has registered. It never changes. A reader copies it under the slot's directory word (a seqlock),
+    /// and then validates the copy.
+    pub(crate) struct Description {
+        /// The name of the topic, service or node, padded with NUL.
+        name: [AtomicU64; NAME_WORDS],
+        /// The name of the type, or the node's namespace.
+        type_name: [AtomicU64; NAME_WORDS],
+        /// The [word](SlotId::word) of the endpoint's node, or 0.
+        node: AtomicU64,
+        hash_version: AtomicU64,
+        hash: [AtomicU64; 4],
+        qos: [AtomicU64; QOS_WORDS],
+        flags: AtomicU64,
+        site: AtomicU64,
+    }
+}
+
+/// A private copy of a [`Description`], whose values are not checked yet.
+pub(crate) struct DetailWords {
+    name: [u64; NAME_WORDS],
+    type_name: [u64; NAME_WORDS],
+    node: u64,
+    hash_version: u64,
+    hash: [u64; 4],
+    qos: [u64; QOS_WORDS],
+    flags: u64,
+    site: u64,
+}
+
+impl DetailSlot {
+    /// Prepares the slot for the entity that has just claimed it.
+    pub(crate) fn fill(&self, words: &DetailWords, now_ns: u64) {
+        let store = |to: &[AtomicU64], values: &[u64]| {
+            for (word, value) in to.iter().zip(values) {
+                word.store(*value, Ordering::Relaxed);
+            }
+        };
+        let to = &self.description;
+        store(&to.name, &words.name);
+        store(&to.type_name, &words.type_name);
+        to.node.store(words.node, Ordering::Relaxed);
+        to.hash_version.store(words.hash_version, Ordering::Relaxed);
+        store(&to.hash, &words.hash);
+        store(&to.qos, &words.qos);
+        to.flags.store(words.flags, Ordering::Relaxed);
+        to.site.store(words.site, Ordering::Relaxed);
+        self.writer.clear();
+        self.reader.clear();
+        self.record.begin(now_ns);
+    }
+}
+
+/// Copies a name only up to its end: most names use only one of their four cache lines, and each line must be fetched
+/// from another CPU.
+fn copy_name(copy: &mut [u64; NAME_WORDS], source: &[AtomicU64; NAME_WORDS]) {
+    for (to, from) in copy.iter_mut().zip(source) {
+        *to = from.load(Ordering::Relaxed);
+        if to.to_le_bytes().contains(&0) {
+            break;
+        }
+    }
+}
 
 impl DetailWords {
-    /// Copies a detail slot. The caller must check the directory word afterwards. Names are read only up to their end:
-    /// most names use only one of their four cache lines, and each line must be fetched from another CPU.
-    pub(crate) fn copy(source: &[AtomicU64]) -> DetailWords {
-        let mut words = [0; DETAIL_WORDS];
-        for text in [NAME..TYPE, TYPE..NODE] {
-            for (to, from) in words[text.clone()].iter_mut().zip(source.iter().skip(text.start)) {
-                *to = from.load(Ordering::Relaxed);
-                if to.to_le_bytes().contains(&0) {
-                    break;
-                }
-            }
-        }
-        for (to, from) in words[NODE..].iter_mut().zip(source.iter().skip(NODE)) {
-            *to = from.load(Ordering::Relaxed);
-        }
-        DetailWords(words)
+    /// Copies the description of a slot. The caller must check the directory word afterwards.
+    pub(crate) fn copy(slot: &DetailSlot) -> DetailWords {
+        let (source, load) = (&slot.description, |word: &AtomicU64| word.load(Ordering::Relaxed));
+        let mut copy = DetailWords {
+            name: [0; NAME_WORDS],
+            type_name: [0; NAME_WORDS],
+            node: load(&source.node),
+            hash_version: load(&source.hash_version),
+            hash: source.hash.each_ref().map(load),
+            qos: source.qos.each_ref().map(load),
+            flags: load(&source.flags),
+            site: load(&source.site),
+        };
+        copy_name(&mut copy.name, &source.name);
+        copy_name(&mut copy.type_name, &source.type_name);
+        copy
     }
 
     pub(crate) fn name(&self) -> Option<String> {
-        read_text(&self.0[NAME..TYPE])
+        read_text(&self.name)
     }
 
     pub(crate) fn has_name(&self, name: &str) -> bool {
-        let bytes = self.0[NAME..TYPE].iter().flat_map(|word| word.to_le_bytes());
+        let bytes = self.name.iter().flat_map(|word| word.to_le_bytes());
         bytes.take_while(|byte| *byte != 0).eq(name.bytes())
     }
 
     /// Both must come from [`copy`](DetailWords::copy), which leaves zeros after a name.
     pub(crate) fn has_type_name_of(&self, other: &DetailWords) -> bool {
-        self.0[TYPE..NODE] == other.0[TYPE..NODE]
+        self.type_name == other.type_name
     }
 
     pub(crate) fn type_name(&self) -> Option<String> {
-        read_text(&self.0[TYPE..NODE])
+        read_text(&self.type_name)
     }
 
     pub(crate) fn node(&self) -> Option<SlotId> {
-        SlotId::of_word(self.0[NODE])
+        SlotId::of_word(self.node)
     }
 
     pub(crate) fn type_hash(&self) -> TypeHash {
-        let mut hash = [0; 32];
-        for (i, w) in self.0[HASH + 1..QOS].iter().enumerate() {
-            hash[i * 8..(i + 1) * 8].copy_from_slice(&w.to_le_bytes());
+        let mut value = [0; 32];
+        for (bytes, word) in value.as_chunks_mut().0.iter_mut().zip(self.hash) {
+            *bytes = word.to_le_bytes();
         }
-        TypeHash { version: self.0[HASH] as u8, value: hash }
+        TypeHash { version: self.hash_version as u8, value }
     }
 
     pub(crate) fn qos(&self) -> Option<Qos> {
-        let words: &[u64; QOS_WORDS] = self.0[QOS..FLAGS].try_into().ok()?;
-        // In the flags of a proxy, the bit of `FLAG_LENIENT` has another meaning.
-        let is_lenient = self.flags() & (FLAG_LENIENT | FLAG_REMOTE) == FLAG_LENIENT;
-        Some(Qos { is_lenient, ..from_words(words)? })
+        Some(Qos { is_lenient: self.flags & FLAG_LENIENT != 0, ..from_words(&self.qos)? })
     }
 
     pub(crate) fn flags(&self) -> u64 {
-        self.0[FLAGS]
+        self.flags
+    }
+
+    pub(crate) fn site(&self) -> u64 {
+        self.site
     }
 }
 
 /// Packs what an entity registers. `None` when a name is too long or contains a NUL. The caller makes the error
 /// message.
 pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
-    let mut w = [0; DETAIL_WORDS];
-    if !write_text(&mut w[NAME..TYPE], r.name) || !write_text(&mut w[TYPE..NODE], r.type_name) {
-        return None;
-    }
-    w[NODE] = r.node.map_or(0, SlotId::word);
-    w[HASH] = u64::from(r.type_hash.version);
-    for (word, bytes) in w[HASH + 1..QOS].iter_mut().zip(r.type_hash.value.as_chunks().0) {
-        *word = u64::from_le_bytes(*bytes);
-    }
-    w[QOS..FLAGS].copy_from_slice(&to_words(&r.qos));
-    w[FLAGS] = r.flags;
-    if r.qos.is_lenient {
-        debug_assert!(r.flags & FLAG_REMOTE == 0, "the flags of a proxy have no room");
-        w[FLAGS] |= FLAG_LENIENT;
-    }
-    Some(DetailWords(w))
+    let mut words = DetailWords {
+        name: [0; NAME_WORDS],
+        type_name: [0; NAME_WORDS],
+        node: r.node.map_or(0, SlotId::word),
+        hash_version: r.type_hash.version.into(),
+        hash: std::array::from_fn(|index| u64::from_le_bytes(r.type_hash.value.as_chunks().0[index])),
+        qos: to_words(&r.qos),
+        flags: if r.qos.is_lenient { r.flags | FLAG_LENIENT } else { r.flags },
+        site: r.site,
+    };
+    (write_text(&mut words.name, r.name) && write_text(&mut words.type_name, r.type_name)).then_some(words)
 }
 
 /// Writes a string into `out` as UTF-8, and fills the rest with NUL. False when there is no room for a final NUL, or
@@ -200,13 +222,14 @@ mod tests {
             qos: Qos { depth: 3, deadline: 77, ..Qos::default() },
             endpoint: 9,
             flags: 5,
+            site: u64::MAX,
         };
         let d = pack_detail(&r).expect("fits");
         assert_eq!(d.name().as_deref(), Some("/chatter"));
         assert_eq!(["/chatter", "/chatte", "/chatters"].map(|name| d.has_name(name)), [true, false, false]);
         assert_eq!(d.type_name().as_deref(), Some("std_msgs/msg/String"));
         assert_eq!((d.node(), d.type_hash()), (r.node, r.type_hash));
-        assert_eq!((d.qos(), d.flags()), (Some(r.qos), 5));
+        assert_eq!((d.qos(), d.flags(), d.site()), (Some(r.qos), 5, u64::MAX));
         assert!(pack_detail(&Registration { name: &"x".repeat(MAX_NAME), ..r }).is_some());
         assert!(pack_detail(&Registration { name: &"x".repeat(MAX_NAME + 1), ..r }).is_none());
     }

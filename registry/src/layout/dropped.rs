@@ -7,26 +7,28 @@
 //! If all notice words are in use, the data writer normally stays. If it must be dropped anyway, all its samples go
 //! into the total, which then overcounts.
 //!
-//! ```text
-//! words of a reader's detail slot
-//!        98   the graph generation before which no data writer that had closed concerns the reader
-//!        99   when the reader last found a new data writer, in ns of CLOCK_MONOTONIC
-//!       100   the total
-//!  101..128   notices: slot index:16 | low bits of its incarnation:16 | low bits of its head:32, or 0
-//! ```
 //! These words are written before the data writer's slot is freed. If the dropping process dies in between, the next
 //! one reports the data writer again. So a count may be too high, but never too low.
 
+use super::words::words;
 use crate::graph::entity::SlotId;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
-/// Where these words are in the detail slot.
-pub(crate) const DROPPED: std::ops::Range<usize> = 98..128;
+/// How many notices a reader has. Loom models explore all interleavings, so they have one.
+const NOTICES: usize = if shoal_shm::sync::EXHAUSTIVE { 1 } else { 26 };
 
-const JOINED: usize = 0;
-const FOUND_AT: usize = 1;
-const TOTAL: usize = 2;
-const NOTICES: usize = 3;
+words! {
+    /// The words of one reader.
+    pub struct Dropped {
+        /// The graph generation before which no data writer that had closed concerns the reader.
+        joined: AtomicU64,
+        /// When the reader last found a new data writer, in ns of CLOCK_MONOTONIC.
+        found_at: AtomicU64,
+        total: AtomicU64,
+        /// Each is 0, or a [`Position`]. Peers fill them.
+        notices: [AtomicU64; NOTICES],
+    }
+}
 
 /// A data writer and one of its sequence numbers, in one word. A notice is the position of a dropped data writer's head.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -58,50 +60,46 @@ impl Position {
     }
 }
 
-/// The words of one reader.
-#[derive(Clone, Copy)]
-pub struct Dropped<'a>(pub(crate) &'a [AtomicU64]);
-
-impl Dropped<'_> {
+impl Dropped {
     /// Called by a reader that ignores all data writers that had closed by this graph generation.
-    pub fn ignore_closed_by(self, generation: u64) {
-        self.0[JOINED].store(generation, Ordering::Relaxed);
+    pub fn ignore_closed_by(&self, generation: u64) {
+        self.joined.store(generation, Ordering::Relaxed);
     }
 
     /// Called by the reader after it has found new data writers. `now` is in ns of CLOCK_MONOTONIC.
-    pub fn record_found(self, now: u64) {
-        self.0[FOUND_AT].store(now, Ordering::Relaxed);
+    pub fn record_found(&self, now: u64) {
+        self.found_at.store(now, Ordering::Relaxed);
     }
 
     /// Whether the reader ignores a data writer with this `closed_at` stamp.
-    pub(crate) fn ignores(self, closed_at: u64) -> bool {
-        closed_at <= self.0[JOINED].load(Ordering::Relaxed)
+    pub(crate) fn ignores(&self, closed_at: u64) -> bool {
+        closed_at <= self.joined.load(Ordering::Relaxed)
     }
 
     /// Whether the reader can tell exactly what it loses with a data writer that was created at this time.
-    pub(crate) fn can_count(self, created_at: u64) -> bool {
-        !self.may_have_found(created_at) || self.0[NOTICES..].iter().any(|word| word.load(Ordering::Relaxed) == 0)
+    pub(crate) fn can_count(&self, created_at: u64) -> bool {
+        !self.may_have_found(created_at) || self.notices.iter().any(|word| word.load(Ordering::Relaxed) == 0)
     }
 
-    fn may_have_found(self, created_at: u64) -> bool {
-        created_at <= self.0[FOUND_AT].load(Ordering::Relaxed)
+    fn may_have_found(&self, created_at: u64) -> bool {
+        created_at <= self.found_at.load(Ordering::Relaxed)
     }
 
     /// Reports a data writer that was created at this time, and has sent `head` samples.
-    pub(crate) fn report(self, writer: SlotId, created_at: u64, head: u64) {
+    pub(crate) fn report(&self, writer: SlotId, created_at: u64, head: u64) {
         // ORDERING(registry.ended): these stores come before the slot's next state, which the reader loads first.
         let notice = Position::new(writer, head).0;
         let store = |word: &AtomicU64| word.compare_exchange(0, notice, Ordering::Relaxed, Ordering::Relaxed).is_ok();
-        if !(self.may_have_found(created_at) && self.0[NOTICES..].iter().any(store)) {
-            self.0[TOTAL].fetch_add(head, Ordering::Relaxed);
+        if !(self.may_have_found(created_at) && self.notices.iter().any(store)) {
+            self.total.fetch_add(head, Ordering::Relaxed);
         }
     }
 
     /// Returns how many samples the reader has lost since the last call. `unread` returns that number for a notice, or
     /// `None` to leave the notice for a later call.
-    pub(crate) fn take(self, mut unread: impl FnMut(Position) -> Option<u64>) -> u64 {
+    pub(crate) fn take(&self, mut unread: impl FnMut(Position) -> Option<u64>) -> u64 {
         let mut lost = 0u64;
-        for word in &self.0[NOTICES..] {
+        for word in &self.notices {
             let notice = word.load(Ordering::Relaxed);
             if notice == 0 {
                 continue;
@@ -111,7 +109,7 @@ impl Dropped<'_> {
                 lost += count;
             }
         }
-        lost.saturating_add(self.0[TOTAL].swap(0, Ordering::Relaxed))
+        lost.saturating_add(self.total.swap(0, Ordering::Relaxed))
     }
 }
 
@@ -119,6 +117,7 @@ impl Dropped<'_> {
 mod models {
     use super::*;
     use crate::graph::entity::Kind;
+    use crate::layout::words::Words;
     use crate::layout::{SlotState, Word, seqlock};
     use crate::matching::hash::TopicHash;
     use shoal_shm::model;
@@ -154,16 +153,18 @@ mod models {
 
     /// A reaper drops a publisher with five samples. The reader has read two of them if it has found the publisher.
     fn dropping(found_at: u64, change: fn(&AtomicU64, Word)) {
-        let words: [AtomicU64; NOTICES + 1] = std::array::from_fn(|_| AtomicU64::new(0));
-        Dropped(&words).record_found(found_at);
+        let words: [AtomicU64; Dropped::LEN] = std::array::from_fn(|_| AtomicU64::new(0));
+        Dropped::of(&words).expect("all words").record_found(found_at);
         let scene = Arc::new((AtomicU64::new(word(SlotState::Closed).0), words));
         let theirs = scene.clone();
         let reaper = thread::spawn(move || {
-            Dropped(&theirs.1).report(WRITER, 1, 5);
+            Dropped::of(&theirs.1).expect("all words").report(WRITER, 1, 5);
             change(&theirs.0, word(SlotState::Dying));
         });
         if !seqlock::load(&scene.0).is_readable() {
-            let lost = Dropped(&scene.1).take(|notice| notice.is_of(WRITER).then(|| notice.samples_after(2)));
+            let lost = Dropped::of(&scene.1)
+                .expect("all words")
+                .take(|notice| notice.is_of(WRITER).then(|| notice.samples_after(2)));
             assert_eq!(lost, if found_at == 0 { 5 } else { 3 }, "{UNCOUNTED}");
         }
         reaper.join().expect("the reaper");

@@ -1,11 +1,13 @@
 //! Precomputed offsets of a slot's words in the registry file. An endpoint computes them once, so that its sends and
 //! takes need neither index arithmetic nor bounds checks.
 
-use super::detail::LAST_SENT;
+use super::detail::DetailSlot;
 use super::hot::HotCell;
-use super::record::Record;
+use super::reader_state::ReaderState;
 use super::seqlock;
 use super::sizes::{DETAILS, DIRECTORY, HOT, MAX_SLOTS, Table};
+use super::words::Words;
+use super::writer_state::WriterState;
 use crate::graph::entity::SlotId;
 use shoal_shm::sync::AtomicU64;
 use std::marker::PhantomData;
@@ -21,6 +23,11 @@ impl KnownCell {
     #[inline]
     pub fn new(index: u32) -> KnownCell {
         KnownCell(offset(&HOT, index))
+    }
+
+    /// The index of the slot.
+    pub fn index(self) -> u32 {
+        HOT.index_at(self.0.get() as usize) as u32
     }
 }
 
@@ -78,15 +85,21 @@ impl<'a> SlotWords<'a> {
         word.incarnation() == slot.id.incarnation && word.is_readable()
     }
 
-    /// The slot's [record](crate::Graph::record).
+    /// The reading half of the slot's endpoint.
     #[inline(always)]
-    pub fn record(self, slot: &KnownSlot) -> Record<'a> {
-        Record::of(self.entry(&DETAILS, slot.detail)).expect("a whole detail slot")
+    pub fn reader(self, slot: &KnownSlot) -> &'a ReaderState {
+        &self.detail(slot).reader
     }
 
-    #[inline]
-    pub(crate) fn last_sent(self, slot: &KnownSlot) -> &'a AtomicU64 {
-        &self.entry(&DETAILS, slot.detail)[LAST_SENT]
+    /// The writing half of the slot's endpoint.
+    #[inline(always)]
+    pub fn writer(self, slot: &KnownSlot) -> &'a WriterState {
+        &self.detail(slot).writer
+    }
+
+    #[inline(always)]
+    fn detail(self, slot: &KnownSlot) -> &'a DetailSlot {
+        DetailSlot::of(self.entry(&DETAILS, slot.detail)).expect("a whole detail slot")
     }
 
     #[inline(always)]

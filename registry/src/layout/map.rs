@@ -2,11 +2,11 @@
 //! endpoint has a slot, which consists of a directory word, a hot cell and a detail slot.
 
 use super::context::ContextEntry;
-use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_RESPONSE, LAST_SENT, LOSS_CAUSES, SKIPS};
-use super::dropped::{DROPPED, Dropped};
+use super::detail::DetailSlot;
 use super::header::Header;
 use super::hot::HotCell;
 use super::known::SlotWords;
+use super::reader_state::ReaderState;
 use super::record::Record;
 use super::seqlock;
 use super::sizes::{
@@ -14,9 +14,10 @@ use super::sizes::{
     MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH, Table, file_len,
 };
 use super::word::Word;
+use super::words::Words;
+use super::writer_state::WriterState;
 use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;
-use shoal_shm::ending;
 use shoal_shm::ring::RingDesc;
 use shoal_shm::segment::{CreateError, Segment, View, has_lost_pages};
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -93,7 +94,7 @@ impl Map {
     /// Makes all contexts check for removed files: changes the header's alert word, and wakes them. `owner` is the id
     /// of the context whose segment was removed, if any.
     pub(crate) fn alert(&self, owner: Option<u64>) {
-        let word = self.header().alert();
+        let word = &self.header().alert;
         match owner {
             Some(owner) => word.store(owner, Ordering::Relaxed),
             None => {
@@ -111,12 +112,17 @@ impl Map {
     /// withdraws a descriptor before it removes the segment, and uses no segment number twice. So a descriptor that is
     /// still there after the file was found missing proves that somebody else has removed the file.
     pub(crate) fn has_lost_segment(&self, index: u32, owner: u64, is_missing: impl Fn(&str) -> bool) -> bool {
-        let segment = || {
+        let segment = |descriptor: &AtomicU64| {
             self.word(index).filter(|word| word.is_readable())?;
-            let hot = self.hot(index).filter(|hot| hot.ctx_id() == owner)?;
-            Some(RingDesc::checked(hot.ring().load(Ordering::Relaxed))?.segment())
+            self.hot(index).filter(|hot| hot.ctx_id() == owner)?;
+            Some(RingDesc::checked(descriptor.load(Ordering::Relaxed))?.segment())
         };
-        segment().is_some_and(|number| is_missing(&format!("{owner:016x}.{number}")) && segment() == Some(number))
+        let descriptors = [self.hot(index).map(HotCell::ring), self.reader(index).map(ReaderState::ack_table)];
+        descriptors.into_iter().flatten().any(|descriptor| {
+            segment(descriptor).is_some_and(|number| {
+                is_missing(&format!("{owner:016x}.{number}")) && segment(descriptor) == Some(number)
+            })
+        })
     }
 
     /// False once a page of the file was found missing.
@@ -162,7 +168,7 @@ impl Map {
     }
 
     #[inline]
-    pub(crate) fn header(&self) -> Header<'_> {
+    pub(crate) fn header(&self) -> &Header {
         // SAFETY: `with_memory` has checked everything before the first slot.
         Header::of(unsafe { self.words_unchecked(0, HEADER_LEN / 8) }).expect("the words have the length of a header")
     }
@@ -192,7 +198,7 @@ impl Map {
 
     /// The entry of a context. `None` when its pages are not reserved yet.
     #[inline]
-    pub(crate) fn context(&self, index: usize) -> Option<ContextEntry<'_>> {
+    pub(crate) fn context(&self, index: usize) -> Option<&ContextEntry> {
         if index >= self.verified_contexts.load(Ordering::Relaxed) && !self.verify_context(index) {
             return None;
         }
@@ -211,7 +217,7 @@ impl Map {
 
     /// The entry of a context whose pages the caller knows to be reserved, even if the header was damaged since.
     #[inline]
-    pub(crate) fn reserved_context(&self, index: usize) -> Option<ContextEntry<'_>> {
+    pub(crate) fn reserved_context(&self, index: usize) -> Option<&ContextEntry> {
         self.context(index).or_else(|| ContextEntry::of(self.entry(&CONTEXTS, index)))
     }
 
@@ -257,54 +263,23 @@ impl Map {
     }
 
     #[inline]
-    pub(crate) fn detail(&self, index: u32) -> Option<&[AtomicU64]> {
-        self.slot_entry(&DETAILS, index)
+    pub(crate) fn detail(&self, index: u32) -> Option<&DetailSlot> {
+        DetailSlot::of(self.slot_entry(&DETAILS, index)?)
     }
 
-    /// The graph generation at which a data writer closed. 0 before it closes.
-    pub(crate) fn closed_at(&self, index: u32) -> Option<&AtomicU64> {
-        self.detail(index)?.get(CLOSED_AT)
-    }
-
-    /// When a data writer sent its newest sample, in ns of CLOCK_MONOTONIC.
     #[inline]
-    pub(crate) fn last_sent(&self, index: u32) -> Option<&AtomicU64> {
-        self.detail(index)?.get(LAST_SENT)
+    pub(crate) fn writer(&self, index: u32) -> Option<&WriterState> {
+        Some(&self.detail(index)?.writer)
     }
 
-    /// How many samples a publisher with a limited history keeps for late joiners.
-    pub(crate) fn history(&self, index: u32) -> Option<&AtomicU64> {
-        self.detail(index)?.get(HISTORY)
-    }
-
-    pub(crate) fn dropped(&self, index: u32) -> Option<Dropped<'_>> {
-        self.detail(index)?.get(DROPPED).map(Dropped)
-    }
-
-    pub(crate) fn skips(&self, index: u32) -> Option<&[AtomicU64; 2]> {
-        self.detail(index)?.get(SKIPS)?.try_into().ok()
-    }
-
-    pub(crate) fn loss_causes(&self, index: u32) -> Option<&AtomicU64> {
-        self.detail(index)?.get(LOSS_CAUSES)
-    }
-
-    pub(crate) fn last_response(&self, index: u32) -> Option<&AtomicU64> {
-        self.detail(index)?.get(LAST_RESPONSE)
-    }
-
-    pub(crate) fn key_table(&self, index: u32) -> Option<&AtomicU64> {
-        self.detail(index)?.get(KEY_TABLE)
-    }
-
-    pub(crate) fn day_words(&self, index: u32) -> Option<&[AtomicU64; ending::WORDS]> {
-        self.detail(index)?.get(DAYS)?.try_into().ok()
-    }
-
-    /// The record of a slot: the statistics that `shoal` shows.
     #[inline]
-    pub(crate) fn record(&self, index: u32) -> Option<Record<'_>> {
-        Record::of(self.detail(index)?)
+    pub(crate) fn reader(&self, index: u32) -> Option<&ReaderState> {
+        Some(&self.detail(index)?.reader)
+    }
+
+    #[inline]
+    pub(crate) fn record(&self, index: u32) -> Option<&Record> {
+        Some(&self.detail(index)?.record)
     }
 
     /// The entry of a slot in the directory, the hot cells or the details. `None` if its pages are not reserved.

@@ -18,6 +18,13 @@ impl Release {
     );
 }
 
+impl Release {
+    /// How a refusal names this release, which has another layout than this build.
+    pub fn as_other(self) -> String {
+        if self == Release::OWN { format!("{self} from another build") } else { self.to_string() }
+    }
+}
+
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {

@@ -30,7 +30,7 @@ pub(crate) const HEADER_LEN: usize = 4096;
 pub(crate) const BUCKET_LEN: usize = 16;
 pub(crate) const CONTEXT_LEN: usize = 1024;
 pub(crate) const HOT_LEN: usize = 64;
-pub(crate) const DETAIL_LEN: usize = 1024;
+pub(crate) const DETAIL_LEN: usize = 1280;
 
 pub(crate) const BUCKETS_AT: usize = HEADER_LEN;
 pub(crate) const COUNTERS_AT: usize = BUCKETS_AT + BUCKETS * BUCKET_LEN;
@@ -72,6 +72,11 @@ impl Table {
     #[inline]
     pub(crate) const fn offset(&self, index: usize) -> usize {
         BLOCKS_AT + index / self.part * BLOCK_LEN + self.at + index % self.part * self.entry
+    }
+
+    /// The inverse of [`offset`](Self::offset).
+    pub(crate) const fn index_at(&self, offset: usize) -> usize {
+        (offset - BLOCKS_AT) / BLOCK_LEN * self.part + ((offset - BLOCKS_AT) % BLOCK_LEN - self.at) / self.entry
     }
 
     /// How many slots must be reserved before the file contains this entry.

@@ -77,7 +77,7 @@ pub(crate) const JOURNALED: u64 = 1 << 23;
 pub const FLAG_REMOTE: u64 = 2;
 
 /// The flag of a [passive](crate::Detail::is_passive) node or subscription, in
-/// [`Registration::flags`](crate::Registration::flags). It has this meaning only without [`FLAG_REMOTE`].
+/// [`Registration::flags`](crate::Registration::flags).
 pub const FLAG_PASSIVE: u64 = 8;
 
 /// The bit of the packed word that corresponds to [`FLAG_REMOTE`].
@@ -105,7 +105,7 @@ pub(crate) const LIMITED: u64 = 1 << 30;
 /// The bit of the packed word that stands for [`Qos::is_lenient`].
 const LENIENT: u64 = 1 << 31;
 
-/// [`Qos::is_lenient`] among the flags of the detail slot. It has this meaning only without [`FLAG_REMOTE`].
+/// [`Qos::is_lenient`] among the flags of the detail slot.
 pub(crate) const FLAG_LENIENT: u64 = 16;
 
 /// The QoS word of a hot cell. From the low bit up: `{reliability:1, durability:1, history:1, liveliness:3, scope:3,

@@ -167,7 +167,7 @@ impl<'a> Search<'a> {
         if kind != Kind::Publisher {
             return SortKey { group: group.finish(), last_sent: 0, closed_at };
         }
-        let last_sent = self.graph.map.last_sent(slot.index).map_or(0, load_sent);
+        let last_sent = self.graph.map.writer(slot.index).map_or(0, |writer| load_sent(&writer.last_sent));
         let offered = self.graph.profile(slot, hot).map(|qos| match timing {
             Timing::Same => Qos { depth: 0, ..qos },
             Timing::Any => Qos { depth: 0, deadline: 0, lifespan: 0, lease: 0, ..qos },
@@ -226,7 +226,8 @@ mod tests {
     /// nothing.
     fn enter(registry: &Registry, kind: Kind, name: &str, depth: u32) -> SlotId {
         let (qos, type_hash) = (Qos { depth, ..Qos::default() }, TypeHash { version: 1, value: [1; 32] });
-        let entry = Registration { kind, name, type_name: "T", node: None, type_hash, qos, endpoint: 1, flags: 0 };
+        let entry =
+            Registration { kind, name, type_name: "T", node: None, type_hash, qos, endpoint: 1, flags: 0, site: 0 };
         let slot = registry.slots().claim(&entry).expect("room");
         registry.slots().publish(slot);
         let hot = registry.graph().hot(slot.index).expect("claimed");

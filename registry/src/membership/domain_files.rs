@@ -20,6 +20,7 @@
 
 use crate::diagnostics::observer::ObserveError;
 use crate::error::JoinError;
+use crate::layout::Words;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN, random_u64};
 use crate::matching::scope::Scope;
 use crate::membership::file_holders;
@@ -224,7 +225,6 @@ fn check_header(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Op
     match identity {
         None | Some(Identity::Unfinished) => Ok(None),
         Some(Identity::Ours) => Map::open(segment).map(Some).ok_or_else(|| JoinError::Damaged { path: path() }),
-        Some(Identity::Damaged) => Err(JoinError::Damaged { path: path() }),
         // Another release is an error only while a live process uses it. If no other process is in the domain,
         // the file is a leftover.
         Some(Identity::OtherRelease(_)) if !lock.is_held_by_another(PRESENCE).unwrap_or(true) => Ok(None),

@@ -166,7 +166,7 @@ impl Registry {
     /// waits for another process.
     pub fn sweep(&self) {
         let now = Deadline::now().nanos() / 1_000_000;
-        let stamp = self.map.header().last_sweep();
+        let stamp = &self.map.header().last_sweep;
         let last = stamp.load(Ordering::Relaxed);
         // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
         // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
@@ -241,7 +241,7 @@ impl Drop for Registry {
         if kept == 0 && files.unlink() {
             crash_point!("registry.drop.unlinked");
             HazardScan::of(self.graph()).clear_leaver(index);
-            self.free_entry(&entry, index, self.incarnation);
+            self.free_entry(entry, index, self.incarnation);
         }
     }
 }
@@ -269,7 +269,7 @@ mod tests {
         for index in 1..MAX_CONTEXTS {
             registry.map.grow_contexts(index).expect("room");
             registry.map.context(index).expect("reserved").set(ContextState::Live, 0);
-            bitmap::set(registry.map.header().taken(), index);
+            bitmap::set(&registry.map.header().taken, index);
         }
     }
 
@@ -293,7 +293,7 @@ mod tests {
         let first = Registry::join(&options(&root)).expect("an empty domain");
         fill_the_table(&first);
         // Suppress the periodic sweep for dead contexts.
-        first.map.header().last_sweep().store(u64::MAX / 2, shoal_shm::sync::Ordering::Relaxed);
+        first.map.header().last_sweep.store(u64::MAX / 2, shoal_shm::sync::Ordering::Relaxed);
         let living = crate::liveness::hold_all(&first.dir, 2..MAX_CONTEXTS);
         let second = Registry::join(&options(&root)).expect("one of the dead makes room");
         assert_eq!(second.context_index(), 1);

@@ -76,7 +76,7 @@ impl<'a> Lingering<'a> {
         let newer_with_any_timing = LazyCell::new(|| count_newer(Timing::Any));
         self.for_each_behind(index, word, &mut |reader| {
             let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
-            let endings = if facts.reads_streams && has_ended(word, hot) { MAX_KEPT_ENDINGS } else { 0 };
+            let endings = if facts.reads_streams && self.has_ended(index, word, hot) { MAX_KEPT_ENDINGS } else { 0 };
             let requests_timing = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
             let newer = if requests_timing { *newer_with_same_timing } else { *newer_with_any_timing };
             // `wanted` is how many samples are kept for this reader. A reader of streams also wants the ending.
@@ -86,14 +86,18 @@ impl<'a> Lingering<'a> {
         });
     }
 
+    fn has_ended(&self, index: u32, word: Word, hot: &HotCell) -> bool {
+        self.graph.map.writer(index).is_some_and(|writer| has_ended(word, hot, writer))
+    }
+
     fn awaits_follower(&self, index: u32, word: Word, hot: &HotCell) -> bool {
         word.kind() == Some(Kind::Publisher) && self.has_samples_or_losses(index, hot) && self.search.is_newcomer(index)
     }
 
     /// Whether a data writer has samples, or is a bridge's proxy whose readers have to read how many it has lost.
     fn has_samples_or_losses(&self, index: u32, hot: &HotCell) -> bool {
-        let record = if hot.qos().is_remote() { self.graph.map.record(index) } else { None };
-        hot.has_samples() || record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0)
+        let losses = self.graph.map.writer(index).filter(|_| hot.qos().is_remote()).map(|it| it.proxy_losses());
+        hot.has_samples() || losses.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0)
     }
 
     /// Calls `f` for each matched reader that may not have read this data writer to its end.
@@ -102,7 +106,7 @@ impl<'a> Lingering<'a> {
             return;
         };
         let has_samples_or_losses = self.has_samples_or_losses(index, hot);
-        let is_ended = has_ended(word, hot);
+        let is_ended = self.has_ended(index, word, hot);
         if !has_samples_or_losses && !is_ended {
             return;
         }
@@ -122,15 +126,15 @@ impl<'a> Lingering<'a> {
     }
 
     /// Where a reader finds the data writers that were dropped.
-    fn dropped_for(&self, reader: &Found<'_>) -> Option<Dropped<'_>> {
-        self.graph.map.dropped(reader.slot.index)
+    fn dropped_for(&self, reader: &Found<'_>) -> Option<&Dropped> {
+        Some(&self.graph.map.reader(reader.slot.index)?.dropped)
     }
 
     /// Whether a closed data writer may be dropped: every reader that wants its samples must be able to count them as
     /// lost. The count has to be exact, unless `must_go` is set.
     pub(crate) fn may_drop(&self, index: u32, must_go: bool) -> bool {
         let Some(word) = self.graph.word(index) else { return false };
-        let counts_loss = |words: Dropped<'_>| must_go || words.can_count(self.graph.creation_time(index));
+        let counts_loss = |words: &Dropped| must_go || words.can_count(self.graph.creation_time(index));
         let mut may_drop = true;
         self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some_and(counts_loss));
         may_drop
@@ -157,7 +161,7 @@ impl<'a> Lingering<'a> {
     pub(crate) fn mark_for(&self, index: u32, word: Word) {
         let Some(reader) = word.kind().and_then(Kind::lingers_for) else { return };
         let Some(hot) = self.graph.map.hot(index) else { return };
-        let (samples, ended) = (hot.has_samples(), has_ended(word, hot));
+        let (samples, ended) = (hot.has_samples(), self.has_ended(index, word, hot));
         if !samples && !ended {
             return;
         }

@@ -40,24 +40,24 @@ impl<'a> HazardScan<'a> {
     pub fn hazard_held_by_leaver(self, chunk: u64) -> bool {
         let header = self.graph.map.header();
         // Contexts from `contexts_high` upwards were never used, so they have no hazards.
-        let mut marked = bitmap::marked_below([header.leavers(), header.holders()], || header.contexts_high());
+        let mut marked = bitmap::marked_below([&header.leavers, &header.holders], || header.contexts_high());
         marked.any(|ctx| self.hazard_held(ctx, chunk))
     }
 
     /// Marks a context as leaving: from now on writers read its hazards although it has no endpoints. Call this before
     /// its slots are freed.
     pub(crate) fn set_leaver(self, ctx: usize) {
-        bitmap::set(self.graph.map.header().leavers(), ctx);
+        bitmap::set(&self.graph.map.header().leavers, ctx);
     }
 
     /// Takes the marks of [`set_leaver`](Self::set_leaver) and [`keep_payloads`](crate::Registry::keep_payloads) away.
     pub(crate) fn clear_leaver(self, ctx: usize) {
-        bitmap::clear(self.graph.map.header().leavers(), ctx);
-        bitmap::clear(self.graph.map.header().holders(), ctx);
+        bitmap::clear(&self.graph.map.header().leavers, ctx);
+        bitmap::clear(&self.graph.map.header().holders, ctx);
     }
 
     #[inline]
     pub(crate) fn is_leaver(self, ctx: u16) -> bool {
-        bitmap::is_marked(self.graph.map.header().leavers(), usize::from(ctx))
+        bitmap::is_marked(&self.graph.map.header().leavers, usize::from(ctx))
     }
 }

@@ -41,18 +41,18 @@ impl<'a> Shortage<'a> {
 
     /// Makes the publishers of the domain check whether they keep more memory for slow readers than their share allows.
     pub fn report(self) {
-        self.registry.map.header().shortages().fetch_add(1, Ordering::Relaxed);
+        self.registry.map.header().shortages.fetch_add(1, Ordering::Relaxed);
     }
 
     /// How often a shortage was reported.
     #[inline]
     pub fn count(self) -> u64 {
-        self.registry.map.header().shortages().load(Ordering::Relaxed)
+        self.registry.map.header().shortages.load(Ordering::Relaxed)
     }
 
     /// The index and id of each context that may own memory, whether or not it is alive.
     pub fn owners(self) -> impl Iterator<Item = (u16, u64)> + 'a {
-        let taken = bitmap::members(self.registry.map.header().taken());
+        let taken = bitmap::members(&self.registry.map.header().taken);
         taken.filter_map(move |index| Some((index, self.registry.map.context(usize::from(index))?.id())))
     }
 
@@ -82,7 +82,7 @@ impl<'a> Shortage<'a> {
     /// [`limit_history`](crate::OwnSlot::limit_history).
     pub fn history_limit(self, s: SlotId) -> Option<u32> {
         let is_limited = self.registry.map.hot(s.index)?.qos().0 & LIMITED != 0;
-        let word = self.registry.map.history(s.index)?;
+        let word = &self.registry.map.writer(s.index)?.history;
         is_limited.then(|| word.load(Ordering::Relaxed) as u32)
     }
 
@@ -103,8 +103,8 @@ impl<'a> Shortage<'a> {
         if !self.registry.map.hot(index).is_some_and(|hot| hot.qos().is_keyed()) {
             return;
         }
-        if let Some(table) = self.registry.map.key_table(index) {
-            table.store(0, Ordering::Relaxed);
+        if let Some(writer) = self.registry.map.writer(index) {
+            writer.key_table.store(0, Ordering::Relaxed);
         }
     }
 }

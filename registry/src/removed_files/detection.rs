@@ -27,7 +27,7 @@ impl<'a> FileCheck<'a> {
     /// memory. The caller must hold no lock, because the logger may wait for another thread.
     #[inline]
     pub fn check_alert(self) {
-        if self.registry.map.header().alert().load(Ordering::Relaxed)
+        if self.registry.map.header().alert.load(Ordering::Relaxed)
             != self.registry.removals.seen.load(Ordering::Relaxed)
         {
             self.check_files();
@@ -47,7 +47,7 @@ impl<'a> FileCheck<'a> {
         if self.registry.is_forked() {
             return;
         }
-        let alert = self.registry.map.header().alert().load(Ordering::Relaxed);
+        let alert = self.registry.map.header().alert.load(Ordering::Relaxed);
         let is_alerted = self.registry.removals.seen.swap(alert, Ordering::Relaxed) != alert;
         if let Some(removal) = self.find_removal() {
             self.record(removal);
@@ -86,7 +86,7 @@ impl<'a> FileCheck<'a> {
         if self.registry.removals.add(removal) {
             match removal {
                 // Alert only once per domain: every newcomer finds this again, and alerts disturb real-time threads.
-                Removal::Unlinked if self.registry.map.header().unlink_alerted().swap(1, Ordering::Relaxed) != 0 => {}
+                Removal::Unlinked if self.registry.map.header().unlink_alerted.swap(1, Ordering::Relaxed) != 0 => {}
                 Removal::Segment(owner) => self.registry.map.alert(Some(owner)),
                 _ => self.registry.map.alert(None),
             }

@@ -5,6 +5,7 @@
 //! through `/proc`. That helps only while the domain's directory exists, because no process can create a file in a
 //! removed directory. A member's *beacon* is a lock outside that directory, so it shows that survivors exist.
 
+use crate::layout::Words;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN};
 use crate::removed_files::beacon;
 use shoal_shm::lock::LockFile;

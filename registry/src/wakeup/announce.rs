@@ -41,7 +41,7 @@ impl<'a> Announcer<'a> {
         // `want`. The same fence is between a joiner's registration and its load of the heads, where it pairs with the
         // fence that a publisher executes after its commit.
         self.increment_topic_generation(kind, topic, new_slot);
-        increment_generation(self.graph.map.header().graph_generation());
+        increment_generation(&self.graph.map.header().graph_generation);
         self.wake_watchers();
     }
 
@@ -71,7 +71,7 @@ impl<'a> Announcer<'a> {
     }
 
     fn wake_watchers(self) {
-        for doorbell in bitmap::members(self.graph.map.header().watch()).filter_map(|ctx| self.graph.doorbell_of(ctx)) {
+        for doorbell in bitmap::members(&self.graph.map.header().watch).filter_map(|ctx| self.graph.doorbell_of(ctx)) {
             doorbell.wake_after_fence();
         }
     }
@@ -133,7 +133,7 @@ impl<'a> Announcer<'a> {
 
     /// Undoes [`watch_graph`](crate::Registry::watch_graph), for any context.
     pub(crate) fn unwatch(self, ctx: usize) {
-        bitmap::clear(self.graph.map.header().watch(), ctx);
+        bitmap::clear(&self.graph.map.header().watch, ctx);
     }
 }
 

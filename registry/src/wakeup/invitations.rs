@@ -12,7 +12,6 @@ use shoal_shm::sync::{AtomicU64, Ordering};
 
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;
-use crate::layout::{READ_AHEAD_REQUEST, TRANSFERS};
 
 /// A publisher's signal to one subscription that a transfer has begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,11 +82,11 @@ impl<'a> Invitations<'a> {
     /// The transfers of a publisher. `None` if its slot has another owner by now.
     pub fn transfers(self, publisher: SlotId) -> Option<Transfers<'a>> {
         self.0.slot_state(publisher)?;
-        Some(Transfers::of(self.0.map.detail(publisher.index)?.get(TRANSFERS)?.try_into().ok()?))
+        Some(Transfers::of(&self.0.map.writer(publisher.index)?.transfers))
     }
 
     fn request(self, subscription: SlotId) -> Option<&'a AtomicU64> {
-        self.0.map.detail(subscription.index)?.get(READ_AHEAD_REQUEST)
+        Some(&self.0.map.reader(subscription.index)?.read_ahead_request)
     }
 
     fn word_of(self, context: u16) -> Option<&'a AtomicU64> {

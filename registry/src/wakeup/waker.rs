@@ -27,6 +27,15 @@ impl<'a> Waker<'a> {
         Self(graph).wake(data_writer.owner().0);
     }
 
+    /// Wakes a data writer if it waits for the acknowledgement of `sequence`, which the caller has stored.
+    pub fn wake_if_awaited(graph: Graph<'_>, data_writer: crate::SlotId, sequence: u64) {
+        if let Some((state, cell)) = graph.writer(data_writer.index).zip(graph.hot(data_writer.index))
+            && shoal_shm::credit::is_awaited(sequence, state.wake_at())
+        {
+            Waker::wake_blocked(graph, cell);
+        }
+    }
+
     /// Wakes every thread that sleeps in a context.
     #[inline]
     pub fn wake(self, context: u16) {

@@ -47,6 +47,7 @@ pub fn registration(kind: Kind, name: &str, endpoint: u32) -> Registration<'_> {
         qos: Qos::default(),
         endpoint,
         flags: 0,
+        site: 0,
     }
 }
 

@@ -50,7 +50,7 @@ fn overwrite(path: &Path, rng: &mut Rng, noise: Noise, with_header: bool) {
     put(CONTEXTS_AT, 32 * 1024);
     put(DIRECTORY_AT, 512 * 8);
     put(HOT_AT, 512 * 64);
-    put(DETAILS_AT, 200 * 1024);
+    put(DETAILS_AT, 200 * 1280);
     if with_header {
         // Spare the identity: processes check it only when they join.
         put(32, 4096 - 32);

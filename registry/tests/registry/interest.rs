@@ -31,6 +31,7 @@ fn enter(registry: &Registry, kind: Kind, topic: &str, ty: &str, qos: Qos) -> Sl
         qos,
         endpoint: 1,
         flags: 0,
+        site: 0,
     };
     let slot = registry.slots().claim(&r).expect("room");
     registry.slots().publish(slot);

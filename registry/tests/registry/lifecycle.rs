@@ -198,6 +198,8 @@ fn a_living_domain_of_another_release_is_refused() {
     };
     let own = env!("CARGO_PKG_VERSION");
     assert!(refusal(11).contains(&format!("rmw_shoal 0.6.0 or older, but this process runs on {own}.")));
+    file.write_all_at(&[1; 8], 16).expect("the hash of the layout");
+    assert!(refusal(shoal_registry::Release::OWN.0).contains(&format!("rmw_shoal {own} from another build, but")));
     // The same must hold when the other release's file is too short for our layout.
     file.set_len(4096).expect("shrink");
     assert!(refusal(91_203).contains(&format!("rmw_shoal 9.12.3, but this process runs on {own}.")));
@@ -307,6 +309,7 @@ fn a_reader_never_sees_a_mixture_of_two_tenants() {
                         qos,
                         endpoint: n,
                         flags: u64::from(n),
+                        site: 0,
                     });
                     let s = s.expect("claim");
                     r.slots().publish(s);

@@ -149,7 +149,7 @@ fn responses_of_a_killed_service_stay_until_its_client_has_them() {
     peer.hear().expect("ready");
     let service = found(&r, Kind::Service, "/t")[0].0;
     // The service has a response table.
-    r.graph().hot(service.index).expect("hot").response_table().store(1, SeqCst);
+    r.graph().hot(service.index).expect("hot").ring().store(1, SeqCst);
     peer.kill();
     r.sweep_now();
     assert_eq!(found(&r, Kind::Service, "/t"), [(service, SlotState::Closed)]);

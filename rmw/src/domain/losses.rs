@@ -117,7 +117,7 @@ impl Losses {
     /// Logs the requests or responses that the endpoint has dropped, or that another process has evicted.
     #[inline]
     pub(crate) fn log_drops(self: &Arc<Self>, registry: &Registry, log: &LossLog) {
-        let drops = registry.graph().record(self.slot).map_or(0, |record| record.drops());
+        let drops = registry.graph().writer(self.slot.index).map_or(0, |state| state.drops());
         if drops > 0 {
             self.log_total(drops, LossCause::Dropped);
             self.log(log);

@@ -25,21 +25,13 @@ pub fn ignores_own_context(subscription: &Detail) -> bool {
     subscription.flags & FLAG_IGNORE_LOCAL != 0
 }
 
-/// The registration flag of a [forwarded](crate::Node::new_forwarded) node. It has this meaning only without
-/// [`FLAG_REMOTE`].
+/// The registration flag of a [forwarded](crate::Node::new_forwarded) node.
 pub(crate) const FLAG_FORWARDED: u64 = 4;
-
-/// The position of a remote node's identity in its registration flags, in bits.
-const IDENTITY_SHIFT: u32 = 2;
-
-pub(crate) fn remote_flags(identity: u64) -> u64 {
-    identity << IDENTITY_SHIFT | FLAG_REMOTE
-}
 
 /// For a proxy of an entity on another computer: the identity that was passed when its [node](crate::Node::new_remote)
 /// was created. `None` for every other entity.
 pub fn remote_identity(entity: &Detail) -> Option<u64> {
-    (entity.flags & FLAG_REMOTE != 0).then_some(entity.flags >> IDENTITY_SHIFT)
+    (entity.flags & FLAG_REMOTE != 0).then_some(entity.site)
 }
 
 /// Whether an endpoint of this context and a peer are both proxies for endpoints on other computers. The originals

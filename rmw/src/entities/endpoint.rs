@@ -67,6 +67,7 @@ pub(crate) fn register_as(node: &Arc<Node>, endpoint: u32, entry: EndpointSpec<'
         qos: *qos,
         endpoint,
         flags: flags | node.flags(),
+        site: node.site(),
     };
     let slot = context
         .claim(&registration)

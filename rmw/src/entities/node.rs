@@ -6,7 +6,7 @@ use std::sync::Arc;
 use shoal_registry::{FLAG_PASSIVE, FLAG_REMOTE, JoinOptions, Registration, Registry, SlotId};
 
 use crate::domain::context::Context;
-use crate::domain::matching::{FLAG_FORWARDED, remote_flags};
+use crate::domain::matching::FLAG_FORWARDED;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};
 
@@ -18,6 +18,7 @@ pub struct Node {
     context: Arc<Context>,
     slot: SlotId,
     flags: u64,
+    site: u64,
     /// Set only for a passive node: the topics on which its subscriptions are ordinary ones.
     active_topics: Option<BTreeSet<String>>,
     graph: Arc<GuardCondition>,
@@ -29,7 +30,7 @@ impl Node {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        let node = Self::register(context, name, namespace, 0)?;
+        let node = Self::register(context, name, namespace, 0, 0)?;
         context.on_node_created();
         Ok(Arc::new(node))
     }
@@ -46,20 +47,20 @@ impl Node {
         namespace: &str,
         active_topics: BTreeSet<String>,
     ) -> Result<Arc<Self>> {
-        let mut node = Self::register(context, name, namespace, FLAG_PASSIVE)?;
+        let mut node = Self::register(context, name, namespace, FLAG_PASSIVE, 0)?;
         node.flags = 0;
         node.active_topics = Some(active_topics);
         Ok(Arc::new(node))
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that this process represents. The node's endpoints
-    /// match only endpoints of local nodes. Other processes can read the lower 62 bits of `identity` with
+    /// match only endpoints of local nodes. Other processes can read `identity` with
     /// [`remote_identity`](crate::tools::remote_identity).
     ///
     /// # Errors
     /// As [`new`](Self::new).
     pub fn new_remote(context: &Arc<Context>, name: &str, namespace: &str, identity: u64) -> Result<Arc<Self>> {
-        Self::register(context, name, namespace, remote_flags(identity)).map(Arc::new)
+        Self::register(context, name, namespace, FLAG_REMOTE, identity).map(Arc::new)
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that other bridges pass on like a local one.
@@ -68,10 +69,10 @@ impl Node {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn new_forwarded(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        Self::register(context, name, namespace, FLAG_FORWARDED).map(Arc::new)
+        Self::register(context, name, namespace, FLAG_FORWARDED, 0).map(Arc::new)
     }
 
-    fn register(context: &Arc<Context>, name: &str, namespace: &str, flags: u64) -> Result<Self> {
+    fn register(context: &Arc<Context>, name: &str, namespace: &str, flags: u64, site: u64) -> Result<Self> {
         context.check()?;
         for (what, text) in [("node name", name), ("namespace", namespace)] {
             if text.is_empty() || text.len() > NODE_NAME_MAX {
@@ -82,11 +83,18 @@ impl Node {
             }
         }
         let registration =
-            Registration { endpoint: context.next_endpoint(), flags, ..Registration::of_node(name, namespace) };
+            Registration { endpoint: context.next_endpoint(), flags, site, ..Registration::of_node(name, namespace) };
         let registry = context.registry();
         let slot = context.claim(&registration).map_err(|source| Error::claim(format!("node '{name}'"), source))?;
         registry.slots().publish(slot);
-        Ok(Self { context: context.clone(), slot, flags, active_topics: None, graph: GuardCondition::graph(context) })
+        Ok(Self {
+            context: context.clone(),
+            slot,
+            flags,
+            site,
+            active_topics: None,
+            graph: GuardCondition::graph(context),
+        })
     }
 
     /// Takes the node out of the graph, together with its endpoints that still exist. The RMW API needs the node to
@@ -135,6 +143,11 @@ impl Node {
     /// The registration flags that all endpoints of the node inherit.
     pub(crate) fn flags(&self) -> u64 {
         self.flags
+    }
+
+    /// The site that all endpoints of the node inherit.
+    pub(crate) fn site(&self) -> u64 {
+        self.site
     }
 }
 

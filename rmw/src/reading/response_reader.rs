@@ -260,7 +260,7 @@ impl ResponseReader {
     fn add_send_times(&mut self, context: &Context, count: u64, times: &mut Vec<u64>) {
         for KnownService { slot, views, hint, watermark, counted, .. } in &mut self.services {
             let unread = counted.saturating_sub(count).max(*watermark) + 1..=*counted;
-            let table = context.registry().slot_words().cell(slot.cell).response_table();
+            let table = context.registry().slot_words().cell(slot.cell).ring();
             let memory = views.memory(context.peers());
             if unread.is_empty() {
                 continue;
@@ -316,7 +316,7 @@ impl ResponseReader {
     fn head(&mut self, context: &Context, index: usize) -> Result<Option<u64>> {
         let service = &mut self.services[index];
         let words = context.registry().slot_words();
-        let table = words.cell(service.slot.cell).response_table();
+        let table = words.cell(service.slot.cell).ring();
         let memory = service.views.memory(context.peers());
         let Some((_, head)) = find_head(&memory, table, self.gid.0, &mut service.hint) else {
             return memory.check_mapped().map(|()| None);
@@ -338,7 +338,7 @@ impl ResponseReader {
         let words = context.registry().slot_words();
         let hot = words.cell(service.slot.cell);
         let memory = service.views.memory(context.peers());
-        let Some((entry, _)) = find_head(&memory, hot.response_table(), self.gid.0, &mut service.hint) else {
+        let Some((entry, _)) = find_head(&memory, hot.ring(), self.gid.0, &mut service.hint) else {
             return memory.check_mapped().map(|()| None);
         };
         let (slot, owner) = (service.slot, service.context);
@@ -346,7 +346,7 @@ impl ResponseReader {
         let read = ring::read(&memory, entry.ring(), owner, sequence, &hazard, buffer, |meta, body| {
             // The service's table of response rings may have been replaced since the entry was found, or the slot may
             // have a new owner. Then the bytes are no response to this client.
-            if !entry.is_current(hot.response_table()) || !words.is_registered(&slot) {
+            if !entry.is_current(hot.ring()) || !words.is_registered(&slot) {
                 return None;
             }
             Some(sink(Incoming::of(&meta, body)).map(|()| meta))
@@ -358,7 +358,7 @@ impl ResponseReader {
             Ok(read) => memory.check_not_truncated().map(|()| read)?,
             Err(_) => memory.check_mapped().and(hazard.check_acquired()).map(|()| None)?,
         };
-        if read.is_none() && !entry.is_current(hot.response_table()) {
+        if read.is_none() && !entry.is_current(hot.ring()) {
             // The table was replaced. The caller tries again, and finds the entry in the new table.
             return Ok(None);
         }

@@ -5,9 +5,8 @@
 //! a yield, this loop lasts for a whole time slice.
 
 use std::cell::Cell;
-use std::sync::atomic::Ordering;
 
-use shoal_registry::HotCell;
+use shoal_registry::ReaderState;
 
 use crate::waiting::waitable::{Item, Waitable};
 
@@ -25,10 +24,10 @@ pub(super) struct Progress(Option<u64>);
 
 impl Progress {
     #[inline]
-    pub(super) fn add(&mut self, subscription: &HotCell) {
+    pub(super) fn add(&mut self, subscription: &ReaderState) {
         // The address identifies the subscription. Shifting it keeps it away from the low bits of the counts.
         let identity = (std::ptr::from_ref(subscription).addr() as u64) << 36;
-        let take_counts = subscription.take_counts().load(Ordering::Relaxed);
+        let take_counts = subscription.take_counts().word();
         self.0 = Some(self.0.unwrap_or(0).wrapping_add(take_counts).wrapping_add(identity));
     }
 }
@@ -45,8 +44,8 @@ pub(super) fn is_examined() -> bool {
 pub(super) fn is_stuck(mut progress: Progress, items: &[impl Item], ready: &[bool]) -> bool {
     for (item, is_ready) in items.iter().zip(ready) {
         let (Waitable::Subscription(subscription), true) = (item.waitable(), is_ready) else { continue };
-        if let Some(cell) = subscription.registry().graph().hot(subscription.data_reader().slot().index) {
-            progress.add(cell);
+        if let Some(state) = subscription.registry().graph().reader(subscription.data_reader().slot().index) {
+            progress.add(state);
         }
     }
     LAST_PROGRESS.replace(progress.0) == progress.0 && progress.0.is_some()

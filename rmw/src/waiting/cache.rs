@@ -431,8 +431,10 @@ impl Items for CachedWait<'_> {
     fn progress_of_skipped(&self, context: &Context) -> Progress {
         let mut progress = Progress::default();
         for reader in self.cache.ready.iter().filter_map(|position| self.cache.entries.readers.get(*position)) {
-            if let Some((cell, _, Wanted::Message)) = reader.skipped {
-                progress.add(context.registry().slot_words().cell(cell));
+            if let Some((cell, _, Wanted::Message)) = reader.skipped
+                && let Some(state) = context.registry().graph().reader(cell.index())
+            {
+                progress.add(state);
             }
         }
         progress

@@ -3,7 +3,7 @@
 //! The data writer requests a wake-up from the readers, parks, and checks their acknowledgements. It also checks
 //! periodically for killed readers, which never acknowledge. A sample is *in flight* until it is acknowledged.
 //!
-//! Clients and services poll instead. They rarely have to wait, and their hot cells have no word for a request.
+//! A service polls instead. It rarely has to wait, and has a separate sequence of responses for each client.
 
 use std::time::{Duration, Instant};
 
@@ -26,14 +26,17 @@ const BYTES_IN_FLIGHT: u64 = 256 << 20;
 /// How often a blocked data writer checks for readers that were killed.
 pub(crate) const BLOCKED_SWEEP_PERIOD: Duration = Duration::from_millis(20);
 
-/// How often a blocked client or service checks for room.
+/// How often a blocked service checks for room.
 const POLL_PERIOD: Duration = Duration::from_millis(1);
 
 /// What a publish needs to wait until one more sample may be in flight.
 pub(crate) struct BackPressure<'a> {
     pub(crate) context: &'a Context,
     pub(crate) info: &'a WriterInfo,
-    pub(crate) hot: &'a HotCell,
+    /// The word in which the data writer requests a wake-up.
+    pub(crate) request: &'a AtomicU64,
+    /// False for a bridge's proxy client, whose thread also serves other calls.
+    pub(crate) may_wait: bool,
     /// The number of the newest sample in the ring.
     pub(crate) head: u64,
     /// If threads wait until a flow-controlled stream has credit: the sample whose acknowledgement has to wake them.
@@ -63,7 +66,7 @@ pub(crate) fn cancel_wake_up(wake_at: Option<u64>, request: &AtomicU64) {
     }
 }
 
-/// Polls until a reliable KEEP_ALL client or service `has_room` for one more request or response, and returns whether
+/// Polls until a reliable KEEP_ALL service `has_room` for one more response, and returns whether
 /// it has. A bridge's proxy does not wait, because its thread also serves other calls.
 pub(crate) fn poll_for_room(context: &Context, own: &HotCell, mut has_room: impl FnMut() -> bool) -> bool {
     if has_room() {
@@ -97,23 +100,11 @@ impl BackPressure<'_> {
         if has_room(readers) {
             return Ok(());
         }
-        if self.info.readers == Kind::Service {
-            let has_room = poll_for_room(self.context, self.hot, || {
-                readers.refresh_if_changed(self.context.registry(), self.info);
-                has_room(readers)
-            });
-            return has_room.ok_or_else(|| {
-                Error::Timeout(format!(
-                    "a reliable KEEP_ALL service has not taken the last {window} requests; wait for responses before \
-                     sending more"
-                ))
-            });
-        }
         let end = Instant::now() + MAX_BLOCKING;
         // A wake-up for each sample would cost too much, so the publisher sleeps until half of the window is free. But
         // consumers acknowledge the items of a queue in any order, and only item `enough` makes room for the next one.
         let wanted = if queue.is_some() { enough } else { self.head + 1 - window.div_ceil(2).min(self.head) };
-        request_wake_up(self.wake_at, self.hot.wake_at(), wanted.max(1));
+        request_wake_up(self.wake_at, self.request, wanted.max(1));
         let outcome = loop {
             let parked = self.context.registry().park();
             if has_room(readers) {
@@ -122,15 +113,15 @@ impl BackPressure<'_> {
             if self.context.is_shut_down() {
                 break Err(Error::ShutDown);
             }
-            if Instant::now() >= end {
-                break Err(timeout(window, enough, queue));
+            if !self.may_wait || Instant::now() >= end {
+                break Err(timeout(self.info.readers, window, enough, queue));
             }
             // The loop checks again, whatever has ended the sleep.
             let _ = parked.sleep(Some(Deadline::after(BLOCKED_SWEEP_PERIOD)));
             drop(parked);
             self.remove_dead_readers(readers);
         };
-        cancel_wake_up(self.wake_at, self.hot.wake_at());
+        cancel_wake_up(self.wake_at, self.request);
         outcome
     }
 
@@ -150,7 +141,7 @@ impl BackPressure<'_> {
                 readers.give_up(self.context, self.info, self.head);
                 break;
             }
-            request_wake_up(self.wake_at, self.hot.wake_at(), wanted);
+            request_wake_up(self.wake_at, self.request, wanted);
             let parked = self.context.registry().park();
             // This check comes after the request and the park, so a reader that acknowledges later wakes the thread.
             if held_back(readers).is_some() {
@@ -159,7 +150,7 @@ impl BackPressure<'_> {
             drop(parked);
             self.remove_dead_readers(readers);
         }
-        cancel_wake_up(self.wake_at, self.hot.wake_at());
+        cancel_wake_up(self.wake_at, self.request);
     }
 
     fn remove_dead_readers(&self, readers: &mut Readers) {
@@ -168,13 +159,16 @@ impl BackPressure<'_> {
     }
 }
 
-fn timeout(window: u64, enough: u64, queue: Option<&Table>) -> Error {
+fn timeout(readers: Kind, window: u64, enough: u64, queue: Option<&Table>) -> Error {
     let waited = MAX_BLOCKING.as_millis();
     match queue.map(|queue| queue.check(enough)) {
         Some(Err(damaged)) => damaged.into(),
         Some(Ok(())) => Error::Timeout(format!(
             "{window} items are in flight and item {enough} was not acknowledged for {waited} ms; publish again, \
              or less"
+        )),
+        None if readers == Kind::Service => Error::Timeout(format!(
+            "a reliable KEEP_ALL service has not taken the last {window} requests; wait for responses before sending more"
         )),
         None => Error::Timeout(format!(
             "{window} samples are in flight and a reliable KEEP_ALL subscription has not read on for {waited} ms; \

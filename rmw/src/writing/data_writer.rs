@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use shoal_message::cdr::MIN_ARRAY_BYTES;
 use shoal_registry::{
-    Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record, SampleKind, SlotId,
+    Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, ProxyLosses, Qos, ReaderFacts, SampleKind, SlotId,
     WriterFacts, retention,
 };
 use shoal_shm::arena::Cache;
@@ -181,6 +181,10 @@ impl DataWriter {
         self.context.registry().slot_words().cell(self.own_slot.cell)
     }
 
+    pub(crate) fn shared_state(&self) -> &shoal_registry::WriterState {
+        self.context.registry().slot_words().writer(&self.own_slot)
+    }
+
     /// See [`Readers::expect_followers`].
     pub(crate) fn expect_followers(&self, topic: &str) {
         self.state.lock().readers.expect_followers(self.context.registry(), &self.info, topic);
@@ -280,7 +284,8 @@ impl DataWriter {
         BackPressure {
             context: &self.context,
             info: &self.info,
-            hot: self.hot(),
+            request: self.shared_state().wake_at(),
+            may_wait: self.info.readers == Kind::Subscription || !self.hot().qos().is_remote(),
             head: state.writer.head(),
             wake_at: state.mode.wake_at(),
             acknowledged: state.acknowledged,
@@ -462,12 +467,10 @@ impl DataWriter {
 
     /// Lets `count` record remote messages that never reached this proxy, and marks the readers so that they read the
     /// count. If the process dies in between, the readers might stay unmarked, and never learn of these losses.
-    pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(Record<'_>)) -> Result<()> {
+    pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(&ProxyLosses)) -> Result<()> {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
-        if let Some(record) = registry.graph().record(self.info.slot) {
-            count(record);
-        }
+        count(self.shared_state().proxy_losses());
         state.readers.notify(registry, &self.info, state.writer.head());
         Ok(())
     }

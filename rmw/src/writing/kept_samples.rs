@@ -113,8 +113,8 @@ impl KeptSamples<'_> {
 /// Counts the oldest sample of a ring as dropped, unless a process that has evicted the sample has done so.
 pub(crate) fn count_drop_of_oldest(registry: &Registry, sender: SlotId, writer: &Writer, cache: &Cache) {
     let is_evicted = writer.chunks().next().flatten().is_some_and(|block| cache.is_evicted(block));
-    match registry.graph().record(sender) {
-        Some(record) if !is_evicted => record.dropped(),
+    match registry.graph().writer(sender.index) {
+        Some(state) if !is_evicted => state.count_drop(),
         _ => {}
     }
 }

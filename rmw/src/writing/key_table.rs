@@ -329,8 +329,8 @@ impl KeyTable {
         self.drops = Drops { count: self.drops.count + 1, newest: self.drops.newest.max(sequence) };
         // This needs no memory, so it cannot fail.
         let _ = append(&self.table, DROPS_ENTRY, &mut self.entries[DROPS_ENTRY].ring, self.drops.meta(), &[], memory);
-        if let Some(record) = memory.registry.graph().record(memory.slot) {
-            record.dropped();
+        if let Some(state) = memory.registry.graph().writer(memory.slot.index) {
+            state.count_drop();
         }
         if self.drops.count == 1 {
             let topic = memory.registry.graph().detail(memory.slot).map(|detail| detail.name).unwrap_or_default();

@@ -70,7 +70,7 @@ pub(crate) struct MatchedReader {
     waited_for: bool,
     /// Both the reader and the data writer are reliable and KEEP_ALL, so the reader must not miss a sample.
     pub(crate) lossless: bool,
-    /// For a reliable subscription on another computer: its registration flags, which stay the same when the
+    /// For a reliable subscription on another computer: its site, which stays the same when the
     /// process that represents it here restarts.
     remote: Option<u64>,
     /// The reader joined after this sample, so it needs no earlier sample even if it has not acknowledged any. Unlike
@@ -107,16 +107,16 @@ impl MatchedReader {
     /// data writer, and which kind of progress is meant. `None`: the reader is gone.
     fn acknowledged(&mut self, context: &Context, key: u64) -> Option<u64> {
         let registry = context.registry();
-        let reported =
-            read_by(&self.views.memory(context.peers()), registry.slot_words().cell(self.cell).ack_table(), key);
+        let table = registry.graph().reader(self.slot.index)?.ack_table();
+        let reported = read_by(&self.views.memory(context.peers()), table, key);
         registry.graph().slot_state(self.slot).map(|_| reported.unwrap_or(0).max(self.start))
     }
 
     /// How many samples the reader claims, including the next one of `size` bytes.
     #[cold]
     fn claimed(&mut self, context: &Context, info: &WriterInfo, ring: &Writer, size: usize, share: u64) -> u32 {
-        let Some(claim) = self.claim else { return 0 };
-        let table = context.registry().slot_words().cell(self.cell).ack_table();
+        let Some((claim, state)) = self.claim.zip(context.registry().graph().reader(self.slot.index)) else { return 0 };
+        let table = state.ack_table();
         let arrived = read_by(&self.views.memory(context.peers()), table, arrived_key(info.slot)).unwrap_or(0);
         // A remote subscription may be older than its local relay, so it may need samples from before `start`.
         let start = if self.remote.is_some() { 0 } else { self.start };
@@ -245,7 +245,7 @@ impl Readers {
             claim,
             waited_for: requested.is_waited_for(),
             lossless,
-            remote: is_remote.then(|| registry.graph().flags_of(found.slot)).flatten(),
+            remote: is_remote.then(|| registry.graph().site_of(found.slot)).flatten(),
             start,
             needs_key_history,
             known: 0,
@@ -256,10 +256,10 @@ impl Readers {
     /// Keeps the claims of remote readers whose bridge process has died, because a bridge is usually restarted.
     fn expect_successors(&mut self, registry: &Registry) {
         for before in &self.earlier {
-            let Some((flags, claim)) = before.remote.zip(before.claim) else { continue };
+            let Some((site, claim)) = before.remote.zip(before.claim) else { continue };
             let stays = self.list.iter().any(|now| now.remote == before.remote);
             if !stays && !registry.context_runs(before.context, before.context_id) {
-                self.expected.add(Identity::Remote(flags), claim);
+                self.expected.add(Identity::Remote(site), claim);
             }
         }
         self.review_expected();
@@ -277,7 +277,7 @@ impl Readers {
             Identity::Follower(id) => {
                 self.list.iter().any(|it| it.context_id == id && it.has_reliable_marks(self.checked_after))
             }
-            Identity::Remote(flags) => self.list.iter().any(|it| it.remote == Some(flags)),
+            Identity::Remote(site) => self.list.iter().any(|it| it.remote == Some(site)),
         });
     }
 
@@ -501,7 +501,7 @@ impl Readers {
         let mut kept = retention(writer, &ReaderFacts::default());
         for reader in &self.list {
             let has_not_read = !is_drained(registry.slot_words().cell(reader.cell), bit)
-                && registry.graph().record(reader.slot).is_some_and(|record| record.newest() < sent_at);
+                && registry.graph().reader(reader.slot.index).is_some_and(|state| state.newest() < sent_at);
             if has_not_read {
                 let facts = reader.facts.in_shortage(reader.depth, sample_bytes, file_system_bytes);
                 kept = kept.and(retention(writer, &facts));

@@ -263,7 +263,7 @@ impl Responses {
             return Ok(index);
         }
         let Some(hot) = registry.graph().hot(self.service.index) else { return Ok(0) };
-        let mut larger = ResponseTable::create_or_grow(&mut self.cache, hot.response_table(), self.table.as_ref())?;
+        let mut larger = ResponseTable::create_or_grow(&mut self.cache, hot.ring(), self.table.as_ref())?;
         let index = larger.next_index().unwrap_or(0);
         if let Some(old) = self.table.replace(larger) {
             self.cache.free_later(old.block());

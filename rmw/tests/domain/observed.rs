@@ -14,8 +14,7 @@ fn take_counts(domain: usize) -> TakeCounts {
     let observer = Observer::open(&root, access, &domain.to_string()).expect("somebody is there");
     let slots = observer.slots();
     let reader = slots.iter().find(|slot| slot.kind == Kind::Subscription).expect("a subscription");
-    let hot = observer.hot(reader.slot.index).expect("its cell");
-    TakeCounts::of(hot.take_counts().load(std::sync::atomic::Ordering::Relaxed))
+    observer.stats(reader).expect("its statistics").take_counts
 }
 
 #[test]

@@ -41,6 +41,7 @@ impl Halfway {
             qos: keep_all(),
             endpoint: 1,
             flags: 0,
+            site: 0,
         };
         let slot = registry.slots().claim(&registration).expect("a slot");
         Halfway { registry, slot }

@@ -12,12 +12,12 @@ pub fn has_sent(registry: &Registry, publisher: &Detail) -> bool {
 /// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may
 /// have taken some of them before.
 pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
-    context.registry().graph().record(writer.slot).map_or(0, |record| record.drops())
+    context.registry().graph().writer(writer.slot.index).map_or(0, |state| state.drops())
 }
 
 /// How many messages a subscription has lost although its QoS would have kept them. It counts them when it takes.
 pub fn lost_by(context: &Context, subscription: &Detail) -> u64 {
-    context.registry().graph().record(subscription.slot).map_or(0, |record| record.losses())
+    context.registry().graph().reader(subscription.slot.index).map_or(0, |state| state.losses().total())
 }
 
 /// How far a subscription has read.
@@ -34,5 +34,5 @@ pub fn read_progress_of(context: &Context, subscription: &Detail) -> Option<Read
     let graph = context.registry().graph();
     let hot = graph.hot(subscription.slot.index)?;
     let has_unread = !unread::is_drained(hot.pending(), hot.draining(), u64::MAX);
-    Some(ReadProgress { newest_taken: graph.record(subscription.slot)?.newest(), has_unread })
+    Some(ReadProgress { newest_taken: graph.reader(subscription.slot.index)?.newest(), has_unread })
 }

@@ -120,8 +120,8 @@ impl Peek {
         let (from, to) = (cell_of(domain, data_writer)?, cell_of(domain, reader)?);
         if is_lossless(&data_writer.qos) && is_lossless(&reader.qos) {
             let head = ring::newest(from.head());
-            let read =
-                self.peers.read(reader.ctx_id, |memory| read_by(memory, to.ack_table(), data_writer.slot.word()))?;
+            let table = domain.reader(reader.slot.index)?.ack_table();
+            let read = self.peers.read(reader.ctx_id, |memory| read_by(memory, table, data_writer.slot.word()))?;
             return Some(if head > read { Lag::Samples(head - read) } else { Lag::None });
         }
         let drained = unread::is_drained(to.pending(), to.draining(), unread::class_of(data_writer.slot.index));
@@ -162,7 +162,7 @@ impl Peek {
     pub fn responses(&self, domain: &Observer, service: &Detail, client: &Detail, taken: u64) -> Responses {
         let Some(hot) = cell_of(domain, service) else { return Responses::default() };
         self.peers.read(service.ctx_id, |memory| {
-            let Some((entry, count)) = find_head(memory, hot.response_table(), client.gid.0, &mut 0) else {
+            let Some((entry, count)) = find_head(memory, hot.ring(), client.gid.0, &mut 0) else {
                 return Responses::default();
             };
             let newest = if count > 0 { ring::preview(memory, entry.ring(), count) } else { None };

@@ -8,7 +8,6 @@ use std::time::Duration;
 use shoal_registry::{SlotId, Waker};
 use shoal_rmw::tools::{Relay, open_work_queue};
 use shoal_rmw::{Context, Result};
-use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};
 
 /// Claims items as any consumer does. When the value is dropped, it gives back the items that it has not acknowledged.
@@ -66,13 +65,9 @@ impl RelayedQueue {
     pub fn acknowledge(&mut self, item: u64) {
         let Some(claim) = self.remove_claim(item) else { return };
         let registry = self.context.registry();
-        let (Some(cell), Some(publisher)) = (self.table.cell(item), registry.graph().hot(self.slot.index)) else {
-            return;
-        };
+        let Some(cell) = self.table.cell(item) else { return };
         if cell.ack(claim) {
-            if credit::is_awaited(item, publisher.wake_at()) {
-                Waker::wake_blocked(registry.graph(), publisher);
-            }
+            Waker::wake_if_awaited(registry.graph(), self.slot, item);
             // Wake the other consumers: this may have been the last item of a publisher that has finished.
             registry.consumers().mark_readers(self.slot);
         }

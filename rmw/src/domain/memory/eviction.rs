@@ -250,8 +250,8 @@ impl<'a> Evictable<'a> {
     /// Counts the drop at the sender, where `shoal why` sees it at once. The readers count their losses when they take.
     fn count_drop(&self, route: Route) {
         let sender = SlotId::of_word(route.sender).filter(|slot| self.registry.graph().slot_state(*slot).is_some());
-        if let Some(record) = sender.and_then(|slot| self.registry.graph().record(slot)) {
-            record.dropped();
+        if let Some(state) = sender.and_then(|slot| self.registry.graph().writer(slot.index)) {
+            state.count_drop();
         }
     }
 }

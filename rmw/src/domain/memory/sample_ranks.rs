@@ -217,7 +217,7 @@ impl<'a> SampleRanker<'a> {
 
     /// The last sample that a reader no longer needs, if it reports that.
     fn last_released(&self, publisher: SlotId, reader: &Found<'_>) -> Option<u64> {
-        let table = reader.hot.ack_table();
+        let table = self.registry.graph().reader(reader.slot.index)?.ack_table();
         self.peers.read(reader.hot.ctx_id(), |memory| read_by(memory, table, released_key(publisher, reader.hot)))
     }
 }

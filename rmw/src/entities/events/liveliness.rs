@@ -7,7 +7,7 @@
 //! A remote publisher is alive only while the bridge that represents it keeps hearing from it. The bridge therefore
 //! asserts the liveliness of every publisher with a lease, even of an AUTOMATIC one.
 
-use shoal_registry::{HotCell, Liveliness, Qos};
+use shoal_registry::{Liveliness, Qos, WriterState};
 use shoal_shm::sync::Mutex;
 
 use super::status::{Count, LivelinessStatus};
@@ -51,12 +51,12 @@ impl Assertions {
         self.0.is_some()
     }
 
-    /// Asserts that the publisher with this cell in the shared registry is alive. Returns true if the publisher was not
+    /// Asserts that the publisher with this state in the shared registry is alive. Returns true if the publisher was not
     /// alive until now. The caller must then wake the subscriptions that watch its liveliness. The lease began `age`
     /// nanoseconds ago. If that lease has already ended, nothing changes.
     #[cold]
     #[inline(never)]
-    pub(super) fn assert(&self, cell: &HotCell, age: u64) -> bool {
+    pub(super) fn assert(&self, publisher: &WriterState, age: u64) -> bool {
         let Some(asserted) = &self.0 else { return false };
         let asserted = &mut *asserted.lock();
         let now = mono_ns();
@@ -66,7 +66,7 @@ impl Assertions {
         }
         let revived = asserted.renew(now);
         asserted.last = begun;
-        cell.assert_alive(begun);
+        publisher.assert_alive(begun);
         revived
     }
 

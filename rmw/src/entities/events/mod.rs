@@ -132,8 +132,8 @@ impl Events {
                 .endpoint
                 .registry
                 .graph()
-                .hot(self.endpoint.slot.index)
-                .is_some_and(|hot| assertions.assert(hot, age))
+                .writer(self.endpoint.slot.index)
+                .is_some_and(|state| assertions.assert(state, age))
     }
 
     /// The publisher has sent a sample. `revived` is what [`assert_liveliness`](Self::assert_liveliness) returned

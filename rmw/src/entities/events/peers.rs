@@ -299,8 +299,8 @@ impl KnownPeers {
     fn update_liveliness(&mut self, endpoint: &Endpoint) {
         let now = mono_ns();
         for peer in &mut self.peers {
-            if let (Some(life), Some(hot)) = (&mut peer.life, endpoint.registry.graph().hot(peer.slot.index)) {
-                self.liveliness.update_liveliness(life, hot.last_assertion(), now);
+            if let (Some(life), Some(state)) = (&mut peer.life, endpoint.registry.graph().writer(peer.slot.index)) {
+                self.liveliness.update_liveliness(life, state.last_assertion(), now);
             }
         }
     }

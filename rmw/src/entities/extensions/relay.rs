@@ -133,7 +133,7 @@ impl Relay {
 
     /// How long ago a publisher with manual liveliness last asserted its liveliness. `None`: the publisher never did.
     pub fn asserted_ago(&self, publisher: SlotId) -> Option<Duration> {
-        let last = self.context().registry().graph().hot(publisher.index)?.last_assertion();
+        let last = self.context().registry().graph().writer(publisher.index)?.last_assertion();
         (last != 0).then(|| Duration::from_nanos(mono_ns().saturating_sub(last)))
     }
 
@@ -196,10 +196,7 @@ impl AsProxy<'_> {
     /// Records how many of all counted losses are older than the original publisher's history. A late joiner counts the
     /// others as lost.
     pub fn set_lost_before_history(&self, count: u64) {
-        let writer = self.0.data_writer();
-        if let Some(record) = writer.context().registry().graph().record(writer.slot()) {
-            record.set_lost_before_history(count);
-        }
+        self.0.data_writer().shared_state().proxy_losses().set_lost_before_history(count);
     }
 
     /// From the next message on, keeps at most this many messages for late joiners. They count the rest of the history

@@ -151,8 +151,8 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     // A late joiner counts only those of a proxy's earlier losses that are missing from the history it would get.
     if let Some(history) = history.filter(|_| source.is_remote && !is_new) {
         let window = if setup.start != Start::Now && is_latched { history } else { 0 };
-        let record = registry.graph().record(found.slot);
-        source.remote_losses = record.map(|record| RemoteLosses::at_join(record, window)).unwrap_or_default();
+        let proxy = registry.graph().writer(found.slot.index);
+        source.remote_losses = proxy.map(|it| RemoteLosses::at_join(it.proxy_losses(), window)).unwrap_or_default();
     }
     if is_latched {
         source.latched = Some(kept(offered.history(), offered.depth()));

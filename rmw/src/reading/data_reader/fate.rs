@@ -82,8 +82,8 @@ impl Fates {
             Fate::Queued => &mut self.queued,
             Fate::Unfiltered => &mut self.unfiltered,
             Fate::Rejected => {
-                if let Some(record) = setup.context.registry().graph().record(setup.slot) {
-                    record.rejected(count);
+                if let Some(state) = setup.context.registry().graph().reader(setup.slot.index) {
+                    state.count_rejected(count);
                 }
                 &mut self.rejected
             }

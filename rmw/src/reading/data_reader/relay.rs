@@ -8,7 +8,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use shoal_registry::{Days, Ending, Gid, Interest, Record, SlotId};
+use shoal_registry::{Days, Ending, Gid, Interest, ProxyLosses, SlotId};
 use shoal_shm::unread;
 
 use super::DataReader;
@@ -59,10 +59,10 @@ pub struct LostHistory {
 }
 
 impl LostHistory {
-    fn of(record: Record<'_>, before: u64) -> Self {
-        let total = record.lost_history();
-        let missing = record.missing_history(record.lost_on_the_way(), total);
-        Self { missing, total, before, counted_at: record.history_counted_at() }
+    fn of(losses: &ProxyLosses, before: u64) -> Self {
+        let total = losses.lost_history();
+        let missing = losses.missing_history(losses.lost_on_the_way(), total);
+        Self { missing, total, before, counted_at: losses.history_counted_at() }
     }
 
     /// Subscriptions that existed this long ago have already counted these losses. `None`: no subscription has.
@@ -120,9 +120,10 @@ impl PublisherProgress {
         let head = sources.head(source).or(last).unwrap_or(source.watermark());
         source.reported.set(source.reported.get().max(head));
         let days = sources.registry.endings().days_after(slot, context_id, 0);
-        let record = sources.registry.graph().record(slot).filter(|_| source.is_remote);
+        let losses =
+            sources.registry.graph().writer(slot.index).filter(|_| source.is_remote).map(|it| it.proxy_losses());
         let lost_before = source.remote_losses.counted();
-        let lost_history = record.map(|record| LostHistory::of(record, source.remote_losses.counted_history()));
+        let lost_history = losses.map(|losses| LostHistory::of(losses, source.remote_losses.counted_history()));
         Self {
             slot,
             gid: source.gid(),
@@ -134,7 +135,7 @@ impl PublisherProgress {
             ending,
             is_keyed: source.is_keyed,
             has_left,
-            lost: record.map_or(lost_before, |record| record.lost_on_the_way()),
+            lost: losses.map_or(lost_before, |losses| losses.lost_on_the_way()),
             lost_before,
             lost_history: lost_history.unwrap_or_default(),
             days,

@@ -7,7 +7,7 @@
 //! counts the gap. Later the bridge gives up, and the proxy counts 5 too. The reader must not count 5 again, whichever
 //! of the two comes first.
 
-use shoal_registry::Record;
+use shoal_registry::ProxyLosses;
 
 use super::setup::ReaderSetup;
 use crate::values::options::Start;
@@ -30,10 +30,10 @@ pub(crate) struct RemoteLosses {
 
 impl RemoteLosses {
     /// For a reader that joins after the proxy, and gets at most `window` messages of its history.
-    pub(super) fn at_join(record: Record<'_>, window: u64) -> Self {
-        let live = record.lost_on_the_way();
-        let history = record.lost_history();
-        let missing_history = record.missing_history(live, history).min(window);
+    pub(super) fn at_join(losses: &ProxyLosses, window: u64) -> Self {
+        let live = losses.lost_on_the_way();
+        let history = losses.lost_history();
+        let missing_history = losses.missing_history(live, history).min(window);
         Self { live, history, missing_history, ..Self::default() }
     }
 
@@ -48,14 +48,14 @@ impl RemoteLosses {
     }
 
     /// How many losses the reader has to count since the last call.
-    pub(crate) fn take_new(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
-        let live = self.take_live(record);
-        let history = self.take_history(record, setup);
+    pub(crate) fn take_new(&mut self, losses: &ProxyLosses, setup: &ReaderSetup) -> u64 {
+        let live = self.take_live(losses);
+        let history = self.take_history(losses, setup);
         live.saturating_add(history)
     }
 
-    fn take_live(&mut self, record: Record<'_>) -> u64 {
-        let reported = record.lost_on_the_way().saturating_sub(self.live);
+    fn take_live(&mut self, losses: &ProxyLosses) -> u64 {
+        let reported = losses.lost_on_the_way().saturating_sub(self.live);
         self.live += reported;
         let already_seen = reported.min(self.seen_before_proxy);
         self.seen_before_proxy -= already_seen;
@@ -64,10 +64,10 @@ impl RemoteLosses {
         new
     }
 
-    fn take_history(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
-        let reported = record.lost_history().saturating_sub(self.history);
+    fn take_history(&mut self, losses: &ProxyLosses, setup: &ReaderSetup) -> u64 {
+        let reported = losses.lost_history().saturating_sub(self.history);
         self.history += reported;
-        let wants_history = setup.start != Start::Now && setup.joined_at > record.history_counted_at();
+        let wants_history = setup.start != Start::Now && setup.joined_at > losses.history_counted_at();
         let new = if wants_history { reported } else { 0 };
         new.saturating_add(std::mem::take(&mut self.missing_history))
     }

@@ -466,15 +466,11 @@ impl SampleQueue {
         (self.sources.counts.fates().delivered > 0).then_some(self.last_received)
     }
 
-    /// Reports to observers how many samples were taken and missed. A service reports nothing, because its
-    /// cell in the registry has no room for the counts.
+    /// Reports to observers how many samples were taken and missed.
     #[inline(always)]
     pub(super) fn report_take_counts(&self) {
-        if self.sources.setup.is_subscription() {
-            let fates = self.sources.counts.fates();
-            self.sources
-                .own_cell()
-                .store_take_counts(TakeCounts { taken: fates.delivered as u32, missed: fates.missed() as u32 });
-        }
+        let fates = self.sources.counts.fates();
+        let counts = TakeCounts { taken: fates.delivered as u32, missed: fates.missed() as u32 };
+        self.sources.registry.slot_words().reader(&self.sources.own_slot).store_take_counts(counts);
     }
 }

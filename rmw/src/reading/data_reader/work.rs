@@ -8,7 +8,6 @@
 use std::sync::Arc;
 
 use shoal_registry::{Registry, SlotId, SlotState, Waker};
-use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};
 
 use super::fate::Fate;
@@ -298,9 +297,7 @@ fn acknowledge(sources: &Sources, table: &Table, item: &WorkItem) -> bool {
     }
     let (registry, slot) = (&sources.registry, item.slot());
     let Some(source) = sources.find(SourceId::Writer(slot)).map(|index| &sources[index]) else { return true };
-    if let Some(cell) = sources.cell(source).filter(|cell| credit::is_awaited(item.sequence, cell.wake_at())) {
-        Waker::wake_blocked(registry.graph(), cell);
-    }
+    Waker::wake_if_awaited(registry.graph(), slot, item.sequence);
     // If two consumers acknowledge the last two items at once, at least one of them sees both acknowledgements here. If
     // an acknowledgement races with the end of the stream, the later of the two sees the other.
     if sources.head(source).is_some_and(|head| table.done_up_to(source.watermark(), head) >= head)

@@ -79,7 +79,7 @@ impl DataWriter {
     pub(crate) fn end_stream(&self) {
         self.state.lock().set_mode(Mode::Plain);
         if self.context.is_usable() {
-            credit::stop_asking(self.hot().wake_at());
+            credit::stop_asking(self.shared_state().wake_at());
         }
     }
 
@@ -122,7 +122,7 @@ impl DataWriter {
     }
 
     fn check_or_request_credit(&self, state: &mut WriterState) -> Result<bool> {
-        let wanted = self.hot().wake_at();
+        let wanted = self.shared_state().wake_at();
         let now = self.measure(state, 1)?;
         // Without credit, wait for the acknowledgement of the oldest sample of a full window.
         let wake_at = (!now.ends_a_wait()).then(|| (state.writer.head() + 1).saturating_sub(now.window).max(1));

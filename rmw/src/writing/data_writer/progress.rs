@@ -124,14 +124,14 @@ impl DataWriter {
             registry.sweep();
         };
         self.context.check()?;
-        cancel_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at());
+        cancel_wake_up(self.state.lock().mode.wake_at(), self.shared_state().wake_at());
         Ok(outcome)
     }
 
     /// Asks the readers for a wake-up when they have read up to `target`.
     fn wake_at_sequence(&self, target: u64) -> Result<()> {
         self.context.check()?;
-        request_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at(), target);
+        request_wake_up(self.state.lock().mode.wake_at(), self.shared_state().wake_at(), target);
         Ok(())
     }
 
@@ -181,7 +181,8 @@ impl DataWriter {
         let read = if is_drained(cell, self.info.bit()) {
             Some(u64::MAX)
         } else {
-            read_by(&reader.views.memory(self.context.peers()), cell.ack_table(), self.info.slot.word())
+            let table = registry.graph().reader(reader.slot.index)?.ack_table();
+            read_by(&reader.views.memory(self.context.peers()), table, self.info.slot.word())
                 .or((reader.known > 0).then_some(reader.known))
         };
         let (_, endpoint) = cell.owner();

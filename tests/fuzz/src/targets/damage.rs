@@ -14,13 +14,13 @@ const HOT_AT: usize = CONTEXTS_AT + 32 * 1024;
 const DETAILS_AT: usize = HOT_AT + 512 * 64;
 /// The length to map: up to the last entry that is damaged. The address sanitizer needs milliseconds for a whole
 /// mapping.
-const REGISTRY: usize = DETAILS_AT + ENTRIES * 1024;
+const REGISTRY: usize = DETAILS_AT + ENTRIES * 1280;
 
 /// The positions of the counts of slots and contexts in the header.
-const COUNTS: [usize; 2] = [128, 136];
+const COUNTS: [usize; 2] = [24, 32];
 
-/// The number of words in a detail slot, including the ends of days.
-const DETAIL_WORDS: usize = 88;
+/// The number of words in a detail slot.
+const DETAIL_WORDS: usize = 160;
 
 /// How many entries of each table to damage. The others are not in use.
 const ENTRIES: usize = 24;
@@ -79,12 +79,12 @@ impl Files {
     fn choose(&self, input: &mut Input<'_>) -> Option<&AtomicU64> {
         let entry = input.below(ENTRIES);
         let at = match input.byte() % 16 {
-            0 => 64 + 8 * input.below(HEADER / 8 - 8),
+            0 => 24 + 8 * input.below(HEADER / 8 - 3),
             1 => HEADER + 8 * input.below(BUCKETS / 8),
             2 => CONTEXTS_AT + entry % 4 * 1024 + 8 * input.below(128),
             3..=5 => DIRECTORY_AT + entry * 8,
             6..=8 => HOT_AT + entry * 64 + 8 * input.below(8),
-            9..=10 => DETAILS_AT + entry * 1024 + 8 * input.below(DETAIL_WORDS),
+            9..=10 => DETAILS_AT + entry * 1280 + 8 * input.below(DETAIL_WORDS),
             11..=12 => return self.of_ring(HOT_AT + entry * 64, input),
             _ => return self.of_file(input),
         };

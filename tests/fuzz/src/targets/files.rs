@@ -13,7 +13,7 @@ use crate::input::Input;
 
 const MAGIC: u64 = u64::from_le_bytes(*b"SHOALREG");
 /// The size of the largest possible registry.
-const REGISTRY: u64 = 4096 + 2048 * 16 + 1024 * 8 + 4096 * 1024 + 65_536 * (8 + 64 + 1024);
+const REGISTRY: u64 = 4096 + 2048 * 16 + 1024 * 8 + 4096 * 1024 + 65_536 * (8 + 64 + 1280);
 
 fn options() -> JoinOptions {
     JoinOptions {

@@ -31,7 +31,7 @@ fn registration(kind: Kind, endpoint: u32) -> Registration<'static> {
     let deadline = if endpoint.is_multiple_of(2) { Qos::INFINITE } else { 1_000 };
     let qos = Qos { deadline, lifespan: deadline, durability: Durability::TransientLocal, ..Qos::default() };
     let type_hash = TypeHash { version: 1, value: [7; 32] };
-    Registration { kind, name: TOPIC, type_name: "a/msg/B", node: None, type_hash, qos, endpoint, flags: 0 }
+    Registration { kind, name: TOPIC, type_name: "a/msg/B", node: None, type_hash, qos, endpoint, flags: 0, site: 0 }
 }
 
 /// Creates two contexts that have a slot of each kind.

@@ -5,9 +5,8 @@
 
 use std::collections::HashMap;
 
-use shoal_registry::{Kind, Registry, SlotId, TakeCounts};
+use shoal_registry::{Kind, Registry, SlotId};
 use shoal_rmw::Context;
-use shoal_shm::sync::Ordering;
 
 use super::members::{Input, Member};
 use crate::counts::dropped_by;
@@ -59,10 +58,10 @@ impl Losses {
 /// `None`: the input is gone.
 fn counts(registry: &Registry, input: &Input) -> Option<Counts> {
     let hot = registry.graph().hot(input.slot.index)?;
-    // Only a subscription has a word for take counts.
-    let counts = (input.kind == Kind::Subscription).then(|| TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)));
-    let missed = counts.map_or(0, |counts| counts.missed);
-    let lost = registry.graph().record(input.slot).map_or(0, |record| record.losses());
+    let state = registry.graph().reader(input.slot.index)?;
+    // What a service misses is lost, and so is counted once already.
+    let missed = if input.kind == Kind::Subscription { state.take_counts().missed } else { 0 };
+    let lost = state.losses().total();
     registry.graph().slot_state(input.slot).map(|_| Counts { missed, lost, keeps_all: hot.doorbells() != 0 })
 }
 

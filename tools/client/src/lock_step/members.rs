@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use shoal_registry::{Detail, Kind, Registry, SlotId, SlotState, TakeCounts};
+use shoal_registry::{Detail, Kind, Registry, SlotId, SlotState};
 use shoal_rmw::tools::remote_identity;
 use shoal_shm::sync::Ordering;
 use shoal_shm::turn::{Concerns, Turn, TurnEnd};
@@ -59,10 +59,7 @@ impl Input {
 
     /// Whether the input has messages, and its node has neither waited for it nor taken from it.
     pub(super) fn is_untouched(&self, registry: &Registry) -> bool {
-        let taken = registry
-            .graph()
-            .hot(self.slot.index)
-            .map_or(0, |hot| TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)).taken);
+        let taken = registry.graph().reader(self.slot.index).map_or(0, |state| state.take_counts().taken);
         taken == 0 && !self.is_awaited(registry) && self.has_unread(registry)
     }
 

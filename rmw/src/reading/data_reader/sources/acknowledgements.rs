@@ -2,7 +2,7 @@
 
 use shoal_registry::{Registry, SlotId, Waker};
 use shoal_shm::arena::Cache;
-use shoal_shm::credit::{self, AckTable};
+use shoal_shm::credit::AckTable;
 
 use super::source::{JournalLink, Source};
 use crate::domain::wakeup::unread_marks::arrived_key;
@@ -79,21 +79,20 @@ impl Acknowledgements {
         self.is_current = false;
     }
 
-    /// Writes a source's entries, and wakes the data writer if it waits for them. A client's `wake_at` word has another
-    /// meaning, which can cause a needless wake-up.
+    /// Writes a source's entries, and wakes the data writer if it waits for them.
     #[inline]
     pub(super) fn acknowledge(&self, registry: &Registry, sources: &[Source], index: usize) {
         let Some(table) = &self.table else { return };
         let source = &sources[index];
         let Some(slot) = source.id.slot() else { return };
-        let Some(cell) = registry.graph().hot(slot.index) else { return };
-        let acknowledge = |key, entry, sequence| table.acknowledge(&self.cache, key, entry, sequence, cell.wake_at());
+        let Some(writer) = registry.graph().writer(slot.index) else { return };
+        let acknowledge = |key, entry, sequence| table.acknowledge(&self.cache, key, entry, sequence, writer.wake_at());
         let mut is_awaited = acknowledge(slot.word(), index, source.acknowledged());
         if let Some(arrival) = self.arrival {
             // No publisher blocks on the second entry of a relay.
             is_awaited |= acknowledge(arrived_key(slot), sources.len() + index, arrival.of(source)) && !self.is_relay();
         }
-        if is_awaited {
+        if is_awaited && let Some(cell) = registry.graph().hot(slot.index) {
             Waker::wake_blocked(registry.graph(), cell);
         }
     }
@@ -107,7 +106,7 @@ impl Acknowledgements {
     ) -> Result<(), NoMemory> {
         // A source is postponed if the process lacked descriptors or memory to find its journal.
         let is_postponed = sources.iter().any(|source| matches!(source.journal, JournalLink::Postponed(_)));
-        let (Some(table), Some(own)) = (&mut self.table, registry.graph().hot(setup.slot.index)) else {
+        let (Some(table), Some(own)) = (&mut self.table, registry.graph().reader(setup.slot.index)) else {
             setup.set_must_retry(is_postponed);
             return Ok(());
         };
@@ -124,10 +123,7 @@ impl Acknowledgements {
         }
         // Wake blocked data writers: they may have read the old table, with a lower acknowledgement or none.
         for (slot, source) in data_writers(sources) {
-            let Some(cell) = registry.graph().hot(slot.index) else { continue };
-            if credit::is_awaited(source.filtered(), cell.wake_at()) {
-                Waker::wake_blocked(registry.graph(), cell);
-            }
+            Waker::wake_if_awaited(registry.graph(), slot, source.filtered());
         }
         Ok(())
     }

@@ -107,8 +107,8 @@ impl SampleCounts {
         if !source.is_remote || !source.is_reading() {
             return;
         }
-        let Some(record) = self.setup.context.registry().graph().record(slot) else { return };
-        let new = source.remote_losses.take_new(record, &self.setup);
+        let Some(proxy) = self.setup.context.registry().graph().writer(slot.index) else { return };
+        let new = source.remote_losses.take_new(proxy.proxy_losses(), &self.setup);
         self.add(new, Fate::Lost(LossCause::OnTheWay));
     }
 

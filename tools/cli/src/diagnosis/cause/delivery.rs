@@ -241,12 +241,13 @@ pub fn losses(end: Endpoint<'_>) -> Option<Finding> {
     let bound = if stats.loss_causes.iter().any(is_upper_bound) { "at most " } else { "" };
     let (node, name) = (end.node(), &end.detail.name);
     let mut what = format!("{node} has lost {bound}{lost} of {name} that its QoS would have kept");
-    let (places, mut remedies): (Vec<_>, Vec<_>) = stats.loss_causes.iter().map(location_and_remedy).unzip();
-    if places.is_empty() {
-        remedies.push("the node's log has the cause");
-    } else {
-        what += &format!(", {}", places.join(" and "));
+    let (mut places, mut remedies) = (Vec::new(), Vec::new());
+    for cause in stats.loss_causes.iter() {
+        let ((place, remedy), lost) = (location_and_remedy(cause), stats.loss_causes.of(cause));
+        places.push(if lost == stats.lost { place.to_owned() } else { format!("{lost} {place}") });
+        remedies.push(remedy);
     }
+    what += &format!(", {}", places.join(" and "));
     if let Some(reason) = end.device_loss() {
         what += &format!(": {reason}");
     }

@@ -32,7 +32,8 @@ fn other_release(domain: &str, registry: &Path, alive: usize, theirs: Release, p
     let named: Vec<String> = members.iter().map(described).collect();
     let who = if named.is_empty() { count(alive, "process") } else { format!("process {}", list(&named)) };
     let what = format!(
-        "the nodes of domain {domain} run on rmw_shoal {theirs}, so nodes of {} cannot join them: {who}",
+        "the nodes of domain {domain} run on rmw_shoal {}, so nodes of {} cannot join them: {who}",
+        theirs.as_other(),
         Release::OWN
     );
     let stop = match members.first() {

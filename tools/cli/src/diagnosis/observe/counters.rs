@@ -10,7 +10,6 @@ use shoal_registry::{AgeSum, EntityStats, Kind, Observer, SlotId, TakeCounts};
 use shoal_rmw::Deadline;
 use shoal_shm::{ring, unread};
 use std::collections::HashMap;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The fewest send times from which jitter is computed.
@@ -113,9 +112,9 @@ impl Counters {
                 senders.insert(detail.slot, counters);
             }
             let take_counts = match detail.kind {
-                Kind::Subscription => TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)),
-                // These have no take counter, so count their recorded ages.
-                Kind::Service | Kind::Client => {
+                Kind::Subscription | Kind::Service => stats.take_counts,
+                // A client has no take counter, so count its recorded ages.
+                Kind::Client => {
                     let taken = stats.ages.takes_since(AgeSum::default());
                     TakeCounts { taken, missed: stats.lost as u32 }
                 }
@@ -188,7 +187,7 @@ impl Counters {
     pub fn received(&self, before: &Counters, receiver: SlotId) -> Received {
         let [now, old] = [self, before].map(|counters| counters.receivers.get(&receiver).copied().unwrap_or_default());
         let TakeCounts { taken, missed } = now.take_counts.since(old.take_counts);
-        // The counter of a service or client has only 24 bits, and `takes_since` handles its wrap-around.
+        // The counter of a client has only 24 bits, and `takes_since` handles its wrap-around.
         let taken = if now.take_counts.taken < old.take_counts.taken {
             now.stats.ages.takes_since(old.stats.ages)
         } else {
