@@ -26,14 +26,14 @@
 use serde::{Deserialize, Serialize};
 pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
+pub use shoal_registry::Release;
 use shoal_rmw::Gid;
 use shoal_rmw::tools::Demand;
 use std::ops::Range;
 use std::time::Duration;
 
-/// The version of this protocol in Zenoh keys and liveliness tokens. Bridges with different versions fall back to the
-/// format of `rmw_zenoh_cpp`.
-pub const VERSION: &str = "shoal1";
+/// Followed by the number of a [`Release`], this marks the Zenoh keys and liveliness tokens of that release's bridges.
+const MARK: &str = "shoal";
 
 /// An [`Accept`] names at most this many readers.
 pub const MAX_READERS: usize = 16;
@@ -52,14 +52,24 @@ pub fn id(gid: &Gid) -> Id {
     u128::from_le_bytes(gid.0) as u64
 }
 
+/// The mark of this release in keys and tokens.
+pub fn own_mark() -> String {
+    format!("{MARK}{}", Release::OWN.0)
+}
+
+/// The release that a mark names. `None`: the text is no mark.
+pub fn parse_mark(text: &str) -> Option<Release> {
+    text.strip_prefix(MARK)?.parse().ok().map(Release)
+}
+
 /// The Zenoh key on which the bridges of a site receive frames.
 pub fn address(domain: usize, site: Site) -> String {
-    format!("@{VERSION}/{domain}/{site:x}")
+    format!("@{}/{domain}/{site:x}", own_mark())
 }
 
 /// Whether a key is an [`address`].
 pub fn is_address(key: &str) -> bool {
-    key.strip_prefix('@').and_then(|key| key.strip_prefix(VERSION)).is_some_and(|rest| rest.starts_with('/'))
+    key.strip_prefix('@').and_then(|key| parse_mark(key.split_once('/')?.0)) == Some(Release::OWN)
 }
 
 /// The liveliness token of a bridge.
@@ -69,7 +79,7 @@ pub fn bridge_token(domain: usize, site: Site, bridge: u64, name: &str) -> Strin
 
 /// The tokens of the bridges of all domains.
 pub fn bridge_tokens() -> String {
-    format!("@{VERSION}/*/*/*/*")
+    format!("@{}/*/*/*/*", own_mark())
 }
 
 /// The domain, the site and the name in the token of a bridge.
@@ -319,7 +329,6 @@ impl Frame {
 mod tests {
     use super::*;
 
-    /// Bridges of different releases talk to each other, so any change of these bytes needs a new [`VERSION`].
     #[test]
     fn a_frame_has_these_bytes() {
         let item = Item::Message { length: 300, source_timestamp: 4, is_history: true };

@@ -2,8 +2,9 @@
 //! remote bridge, node or endpoint announces itself. A *frame* is a message of the feed protocol between two bridges.
 
 use super::Bridge;
-use crate::format::frame::{Frame, FrameBody, Site, parse_bridge_token};
-use crate::format::token::Token;
+use crate::format::frame::{Frame, FrameBody, Release, Site, parse_bridge_token};
+use crate::format::token::{self, Token};
+use crate::gateway::failure::other_release;
 use crate::routes::inbox::Event;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::time::now;
@@ -51,6 +52,9 @@ impl Bridge {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Bridge { key, is_alive } => self.on_bridge_token(&key, is_alive),
+            Event::Token { key, is_alive } if let Some(theirs) = token::other_release(&key) => {
+                self.on_token_of_other_release(&key, theirs, is_alive)
+            }
             Event::Token { key, is_alive: true } => self.on_token_added(&key),
             Event::Token { key, is_alive: false } => self.on_token_removed(&key),
             Event::Frame(frame) => self.on_frame(frame),
@@ -62,6 +66,16 @@ impl Bridge {
             Event::QueryEnded { call, number, is_answered } => {
                 self.outgoing.end_query(now(), call, number, is_answered)
             }
+        }
+    }
+
+    /// The gateway refuses a link to a bridge of another release, so such a token has come through a Zenoh router.
+    fn on_token_of_other_release(&self, key: &str, theirs: Release, is_alive: bool) {
+        if is_alive {
+            let text = format!("ignores the nodes of a bridge behind a Zenoh router: {}", other_release(theirs));
+            self.outbox.links.set_obstacle(&key, text);
+        } else {
+            self.outbox.links.remove_obstacle(&key);
         }
     }
 

@@ -6,10 +6,10 @@
 //!
 //! For an endpoint `/<name>/<type>/<type hash>/<profile>` follow. Inside a part, `/` is written as `%`.
 //!
-//! A bridge adds `/backends:cpu:` for a subscription, and at the end its site. `rmw_zenoh_cpp` ignores what it does not
-//! know.
+//! A bridge adds `/backends:cpu:` for a subscription, and at the end its release and its site. `rmw_zenoh_cpp` ignores
+//! what it does not know.
 
-use super::frame::{Site, VERSION};
+use super::frame::{Release, Site, own_mark, parse_mark};
 use super::names::{hash_text, parse_hash};
 use super::profile;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -114,7 +114,7 @@ impl Token {
     pub fn to_key(&self) -> String {
         let Some(site) = self.node.site else { return self.key_without_site() };
         let reads = self.endpoint.as_ref().is_some_and(|endpoint| endpoint.kind == Kind::Subscription);
-        format!("{}{}/{VERSION}:{site:x}", self.key_without_site(), if reads { BACKENDS } else { "" })
+        format!("{}{}/{}:{site:x}", self.key_without_site(), if reads { BACKENDS } else { "" }, own_mark())
     }
 
     fn key_without_site(&self) -> String {
@@ -129,10 +129,14 @@ impl Token {
         format!("{key}/{}/{ty}/{hash}/{}", escape(&endpoint.name), profile::to_text(&endpoint.qos))
     }
 
-    /// Parses a key, and ignores parts that newer versions add at the end. `None`: the key is not a token of a known
-    /// kind.
+    /// Parses a key, and ignores parts that `rmw_zenoh_cpp` adds at the end. `None`: the key is not a token of a known
+    /// kind, or comes from a bridge of another release.
     pub fn parse(key: &str) -> Option<Token> {
-        let (key, site) = split_site(key);
+        let (key, site) = match split_suffix(key) {
+            Some((key, Release::OWN, site)) => (key, Some(site)),
+            Some(_) => return None,
+            None => (key, None),
+        };
         let mut parts = key.split('/');
         let mut next = || parts.next().filter(|part| !part.is_empty());
         if next()? != PREFIX {
@@ -156,16 +160,22 @@ impl Token {
     }
 }
 
-fn split_site(key: &str) -> (&str, Option<Site>) {
-    let split = key.rsplit_once('/').and_then(|(before, last)| {
-        Some((before, Some(Site::from_str_radix(last.strip_prefix(VERSION)?.strip_prefix(':')?, 16).ok()?)))
-    });
-    split.unwrap_or((key, None))
+/// Splits off what a bridge has added at the end. `None`: the token does not come from a bridge.
+fn split_suffix(key: &str) -> Option<(&str, Release, Site)> {
+    let (before, last) = key.rsplit_once('/')?;
+    let (mark, site) = last.split_once(':')?;
+    Some((before, parse_mark(mark)?, Site::from_str_radix(site, 16).ok()?))
+}
+
+/// The release of the bridge that has declared a token, unless it is this one.
+pub fn other_release(key: &str) -> Option<Release> {
+    split_suffix(key).map(|(_, release, _)| release).filter(|release| *release != Release::OWN)
 }
 
 /// The GID of the entity with this token.
 pub fn gid(key: &str) -> Gid {
-    Gid(xxh3_128(split_site(key).0.as_bytes()).to_le_bytes())
+    let key = split_suffix(key).map_or(key, |(key, ..)| key);
+    Gid(xxh3_128(key.as_bytes()).to_le_bytes())
 }
 
 #[cfg(test)]
@@ -200,7 +210,7 @@ mod tests {
     #[test]
     fn a_bridge_adds_its_site_which_is_no_part_of_the_gid() {
         let plain = format!("@ros2_lv/2/8b20/0/10/MS/%/%/n/%t/a::msg::dds_::B_/{HASH}/::,7:,:,:,,/backends:cpu:");
-        let key = format!("{plain}/shoal1:ab");
+        let key = format!("{plain}/{}:ab", own_mark());
         let token = Token::parse(&key).expect("a token");
         assert_eq!((token.node.site, token.to_key(), gid(&key)), (Some(0xab), key, gid(&plain)));
     }

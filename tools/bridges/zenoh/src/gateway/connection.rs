@@ -11,7 +11,7 @@ mod tests;
 
 use super::batch::Batch;
 use super::datagrams::{Datagrams, Port, Received};
-use super::failure::{because, closed, explain};
+use super::failure::{because, closed, explain, other_release};
 use super::handshake::Handshake;
 use super::inspector::{Filter, Inspector};
 use super::links::{Link, Links};
@@ -83,7 +83,7 @@ struct Connection<'a> {
     received: mpsc::Sender<Received>,
 }
 
-/// Carries batches until the link ends. Returns an error only if the handshake has failed.
+/// Carries batches until the link ends. Returns an error only if the handshake has failed, or the peer is refused.
 pub(super) async fn run(
     network: impl AsyncRead + AsyncWrite,
     mut local: UnixStream,
@@ -145,6 +145,12 @@ impl<'a> Connection<'a> {
 
     fn end(&self, reason: io::Error) -> io::Result<()> {
         let state = self.state.lock();
+        if let Some(theirs) = state.handshake.other_release {
+            if let Some(link) = &state.link {
+                self.setup.links.remove(link);
+            }
+            return Err(other_release(theirs));
+        }
         if state.handshake.active_link.is_some() && !state.handshake.is_refused {
             // A standby normally ends by the time-out of its handshake, and is then reconnected. That is no error.
             return Ok(());
@@ -321,7 +327,7 @@ impl<'a> Connection<'a> {
         let inspection = state.inspector.inspect(direction, batch).ok_or_else(not_zenoh)?;
         let (was_refused, has_rules) = (state.handshake.is_refused, state.inspector.has_rules());
         for step in inspection.link_control {
-            state.handshake.on_step(direction, step, self.setup.links, |it| self.setup.peer.may_replace(it), has_rules);
+            state.handshake.on_step(direction, step, self.setup.links, &self.setup.peer, has_rules);
         }
         if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {
             if !was_refused {
@@ -330,6 +336,14 @@ impl<'a> Connection<'a> {
             return Ok(Vec::new());
         } else if state.handshake.is_done && state.link.is_none() {
             self.open(state);
+        }
+        if let (Some(theirs), Some((session, _))) = (inspection.other_release, state.handshake.remote) {
+            state.handshake.other_release = Some(theirs);
+            self.setup.links.record_other_release(self.setup.peer.name(), session.into(), theirs);
+        }
+        if direction == Direction::In && state.handshake.is_done && state.handshake.other_release.is_some() {
+            // The next `check` ends the link. Until then, this side's link state can still tell the peer the reason.
+            return Ok(Vec::new());
         }
         let has_own_token = inspection.sites.contains(&self.setup.links.own_site);
         match (direction, &state.link) {
@@ -387,6 +401,9 @@ impl<'a> Connection<'a> {
             let is_late = now - self.begun > self.setup.options.timeout;
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
+        if let Some(theirs) = state.handshake.other_release {
+            return Err(other_release(theirs));
+        }
         let peer = &self.setup.peer;
         state.watchdog.measure(peer, &link, now);
         if let Some(datagrams) = &mut state.datagrams {

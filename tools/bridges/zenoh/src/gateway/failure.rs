@@ -1,5 +1,6 @@
 //! Error messages for connections that fail, worded so that a user can act on them.
 
+use crate::format::frame::Release;
 use std::io::{Error, ErrorKind};
 use tokio_rustls::rustls::{self, AlertDescription as Alert, CertificateError as Certificate};
 use zenoh_protocol::transport::close::reason;
@@ -15,6 +16,14 @@ pub(super) fn closed(why: u8) -> Error {
         reason::MAX_LINKS => "it has a connection with this bridge already, or is this bridge itself",
         _ => "the handshake of Zenoh has failed; it needs Zenoh 1.0 or newer, and 1.1 for rules with peer=",
     })
+}
+
+/// Why a bridge of another release is refused.
+pub(crate) fn other_release(theirs: Release) -> Error {
+    because(format!(
+        "it runs on rmw_shoal {theirs}, but this bridge runs on {}. Install one release on both computers",
+        Release::OWN
+    ))
 }
 
 /// Describes an error. The text contains no time and no local port, so repeated failures give the same text.

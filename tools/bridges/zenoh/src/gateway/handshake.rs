@@ -7,6 +7,8 @@
 //! handshake once both sides know each other's session IDs, until the active link has ended.
 
 use super::links::{Link, Links, Reservation};
+use super::peer::Peer;
+use crate::format::frame::Release;
 use shoal_bridge_core::rule::Direction;
 use std::sync::{Arc, Weak};
 use zenoh_protocol::core::{Bits, Field, WhatAmI, ZenohIdProto};
@@ -25,6 +27,8 @@ pub(super) struct Handshake<'a> {
     pub(super) closed: Option<u8>,
     /// The gateway itself has refused the connection.
     pub(super) is_refused: bool,
+    /// The peer is a bridge of this other release.
+    pub(super) other_release: Option<Release>,
     pub(super) is_done: bool,
     /// The width of the sequence numbers of frames and fragments.
     pub(super) resolution: Option<Bits>,
@@ -51,19 +55,22 @@ impl<'a> Handshake<'a> {
         direction: Direction,
         step: TransportBody,
         links: &'a Links,
-        may_replace: impl Fn(&Link) -> bool,
+        peer: &Peer,
         has_rules: bool,
     ) {
         if let TransportBody::InitAck(InitAck { resolution, .. }) = &step {
             self.resolution = Some(resolution.get(Field::FrameSN));
         }
+        // At these steps, both sides know each other's session ID. So both can name the reason for a refusal.
+        let is_answer = matches!(step, TransportBody::InitAck(_) | TransportBody::OpenSyn(_));
         match step {
             TransportBody::InitSyn(InitSyn { zid, whatami, ext_patch, .. })
             | TransportBody::InitAck(InitAck { zid, whatami, ext_patch, .. })
                 if direction == Direction::In && self.remote.is_none() =>
             {
                 self.remote = Some((zid, whatami));
-                let other = links.all().into_iter().find(|it| it.session == zid.into() && may_replace(it));
+                self.other_release = links.other_release(peer.name(), zid.into());
+                let other = links.all().into_iter().find(|it| it.session == zid.into() && peer.may_replace(it));
                 self.active_link = other.as_ref().map(Arc::downgrade);
                 if has_rules && !ext_patch.has_fragmentation_markers() {
                     self.closed = Some(reason::UNSUPPORTED);
@@ -76,6 +83,10 @@ impl<'a> Handshake<'a> {
             TransportBody::OpenAck(_) => self.is_done = !self.is_refused && self.active_link.is_none(),
             TransportBody::Close(close) => _ = self.closed.get_or_insert(close.reason),
             _ => {}
+        }
+        if direction == Direction::In && is_answer && self.other_release.is_some() {
+            self.closed = Some(reason::UNSUPPORTED);
+            self.is_refused = true;
         }
     }
 }

@@ -13,8 +13,9 @@
 use super::batch::{Batch, Head, Part, assemble, error_reply, unanswerable, without_payload};
 use super::keys::{Keys, site_of_token};
 use super::queue::{Loss, Packet};
+use super::release;
 use crate::format::attachment::TOO_LONG;
-use crate::format::frame::{Frame, Site, is_address};
+use crate::format::frame::{Frame, Release, Site, is_address};
 use shoal_bridge_core::options::Quotas;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rule::Direction;
@@ -54,6 +55,8 @@ pub(super) struct Inspection {
     pub(super) has_declaration: bool,
     /// The sites of the bridges whose liveliness tokens the batch declares.
     pub(super) sites: Vec<Site>,
+    /// The batch shows that the peer is a bridge of this other release.
+    pub(super) other_release: Option<Release>,
 }
 
 /// The verdict that a message may pass. `is_feed`: its key is a bridge's address, to which frames of feeds are sent.
@@ -251,6 +254,11 @@ impl Inspector {
 
     /// Checks a message against the rules and the quotas. `None`: the message does not pass.
     fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Inspection) -> Option<Admitted> {
+        if let (NetworkBody::OAM(oam), Direction::In) = (&message.body, direction)
+            && let Some(theirs) = release::of_sender(oam).filter(|theirs| *theirs != Release::OWN)
+        {
+            out.other_release = Some(theirs);
+        }
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = resolve_key(&self.keys, direction, key, out)?;
         if let Some(filter) = &mut self.filter

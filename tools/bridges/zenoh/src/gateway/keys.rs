@@ -250,7 +250,8 @@ mod tests {
         let passes = steps.map(|(body, name)| keys.record(Direction::In, &body, &format!("@ros2_lv/{name}")).is_ok());
         assert_eq!(passes, [true, true, false, true, false, true, true]);
         assert_eq!(keys.record(Direction::Out, &token(), "@ros2_lv/d"), Ok(()), "the own side has no quota");
-        assert_eq!(keys.record(Direction::In, &token(), "@shoal1/0/1/2/robot"), Ok(()), "a bridge is no entity");
+        let bridge = crate::format::frame::bridge_token(0, 1, 2, "robot");
+        assert_eq!(keys.record(Direction::In, &token(), &bridge), Ok(()), "a bridge is no entity");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use super::queue::Queue;
 use super::tcp::Reading;
-use crate::format::frame::Site;
+use crate::format::frame::{Release, Site};
 use parking_lot::Mutex;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
@@ -26,6 +26,9 @@ const MAX_WARNINGS: usize = 256;
 
 /// At most this many routers are remembered for having sent no Zenoh declaration on their last link.
 const MAX_UNDECLARED_ROUTERS: usize = 256;
+
+/// At most this many bridges of other releases are remembered. Then the list is cleared.
+const MAX_OTHER_RELEASES: usize = 1024;
 
 /// The IP addresses of this side and of the peer.
 pub(super) type Addresses = (Option<IpAddr>, IpAddr);
@@ -80,6 +83,8 @@ struct State {
     sessions: HashSet<ZenohId>,
     /// The routers that declared nothing on their last link.
     undeclared: HashSet<ZenohId>,
+    /// The bridges of other releases, by the peer's name and its session.
+    other_releases: HashMap<(String, ZenohId), Release>,
     lost: Option<Instant>,
     warnings: HashSet<String>,
     /// Why peers cannot join at present, by the address or token concerned.
@@ -216,6 +221,19 @@ impl Links {
         self.state.lock().undeclared.remove(&session);
     }
 
+    /// Records that a peer is a bridge of another release, so that its next connections end in their handshake.
+    pub(super) fn record_other_release(&self, peer: String, session: ZenohId, release: Release) {
+        let known = &mut self.state.lock().other_releases;
+        if known.len() >= MAX_OTHER_RELEASES {
+            known.clear();
+        }
+        known.insert((peer, session), release);
+    }
+
+    pub(super) fn other_release(&self, peer: String, session: ZenohId) -> Option<Release> {
+        self.state.lock().other_releases.get(&(peer, session)).copied()
+    }
+
     /// Logs why a peer cannot join, and shows that in the status until `remove_obstacle` is called.
     pub(crate) fn set_obstacle(&self, key: &impl ToString, text: String) {
         self.warn_once(text.clone());
@@ -226,8 +244,9 @@ impl Links {
         self.state.lock().obstacles.remove(&key.to_string());
     }
 
+    /// The obstacles, without repetitions.
     pub(crate) fn obstacles(&self) -> Vec<String> {
-        self.state.lock().obstacles.values().cloned().collect()
+        BTreeSet::from_iter(self.state.lock().obstacles.values()).into_iter().cloned().collect()
     }
 
     /// Logs a warning, unless the same one, or `MAX_WARNINGS` different ones, were logged before.

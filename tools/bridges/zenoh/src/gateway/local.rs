@@ -4,15 +4,13 @@
 //! listens. From then on a socket is reached through a descriptor of this process. So no other user can bypass TLS and
 //! the access rules, and a bridge that is killed leaves no file.
 
+use super::release::socket_name;
 use std::fs::{File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use tempfile::TempDir;
 use tokio::net::{UnixListener, UnixStream};
-
-/// The socket on which Zenoh listens.
-const ZENOH: &str = "zenoh";
 
 /// A socket file that is kept open only so that `/proc/self/fd` gives it a short path.
 pub(super) struct PathHandle(File);
@@ -50,14 +48,14 @@ impl Folder {
         Ok(Self { handle: PathHandle::open(folder.path())?, _folder: folder })
     }
 
-    /// Where Zenoh has to listen.
+    /// Where Zenoh has to listen. Peers recognize a bridge and its [release](super::release) by this address.
     pub(super) fn zenoh_endpoint(&self) -> String {
-        format!("{}/{ZENOH}", self.handle.endpoint())
+        format!("{}/{}", self.handle.endpoint(), socket_name())
     }
 
     /// The socket on which Zenoh listens now.
     pub(super) fn zenoh(&self) -> io::Result<PathHandle> {
-        PathHandle::open(format!("{}/{ZENOH}", self.handle.path()))
+        PathHandle::open(format!("{}/{}", self.handle.path(), socket_name()))
     }
 
     /// Makes a socket to which Zenoh connects.

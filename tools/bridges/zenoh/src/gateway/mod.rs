@@ -17,7 +17,7 @@
 mod batch;
 mod connection;
 mod datagrams;
-mod failure;
+pub(crate) mod failure;
 mod handshake;
 pub(crate) mod inspector;
 mod keys;
@@ -27,6 +27,7 @@ mod pacer;
 mod peer;
 mod pieces;
 mod queue;
+mod release;
 pub(crate) mod sockets;
 mod tcp;
 mod tls;

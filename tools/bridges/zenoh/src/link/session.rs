@@ -29,7 +29,7 @@ pub(crate) struct Router {
 }
 
 /// Configures a router that talks only to the gateway: it uses no multicast, and does not connect to addresses that
-/// peers report.
+/// peers report. Gossip is on, because peers find the bridge's release in the address that gossip reports.
 fn configure(options: &LinkOptions, LocalEndpoints { listen, connect }: LocalEndpoints) -> serde_json::Value {
     let retry = json!({ "period_init_ms": 100, "period_max_ms": 100, "period_increase_factor": 1 });
     let queue = json!({

@@ -134,7 +134,8 @@ mod tests {
 
     /// The offer of a publisher, and its feed.
     fn offer(topic: &str) -> (FrameBody, Id) {
-        let token = format!("@ros2_lv/0/1/0/1/MP/%/%/n/%{topic}/a::msg::dds_::B_/h/::,7:,:,:,,/shoal1:1");
+        let mark = frame::own_mark();
+        let token = format!("@ros2_lv/0/1/0/1/MP/%/%/n/%{topic}/a::msg::dds_::B_/h/::,7:,:,:,,/{mark}:1");
         let feed = frame::id(&token::gid(&token));
         (FrameBody::Offer(Offer { token, origin: 0, lease: None }), feed)
     }

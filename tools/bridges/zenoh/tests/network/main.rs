@@ -13,6 +13,7 @@ mod pair;
 mod peer;
 mod program;
 mod quotas;
+mod releases;
 mod running;
 mod scene;
 mod services;

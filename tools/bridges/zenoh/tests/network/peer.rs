@@ -48,23 +48,29 @@ pub struct Listener {
 impl Peer {
     /// Listens at a loopback endpoint, with scouting off.
     pub fn listen(endpoint: &str) -> Peer {
-        Self::open(&[endpoint], &[])
+        Self::open(&[endpoint], &[], false)
     }
 
     /// Connects to a loopback endpoint, with scouting off.
     pub fn connect(endpoint: &str) -> Peer {
-        Self::open(&[], &[endpoint])
+        Self::open(&[], &[endpoint], false)
     }
 
+    /// With `gossip`, the peer reports the addresses on which it listens.
+    ///
     /// The session has 60 s to send one message, as a node on `rmw_zenoh_cpp` has. With Zenoh's default of 5 s, it
     /// would close its link in the middle of a long message on a busy machine.
-    fn open(listen: &[&str], connect: &[&str]) -> Peer {
+    pub fn open(listen: &[&str], connect: &[&str], gossip: bool) -> Peer {
         let config = format!(
             r#"{{
                 mode: "router",
                 listen: {{ endpoints: {listen:?} }},
                 connect: {{ endpoints: {connect:?} }},
-                scouting: {{ delay: 0, multicast: {{ enabled: false }}, gossip: {{ enabled: false }} }},
+                scouting: {{
+                    delay: 0,
+                    multicast: {{ enabled: false }},
+                    gossip: {{ enabled: {gossip}, autoconnect: [] }},
+                }},
                 timestamping: {{ enabled: true }},
                 transport: {{ link: {{ tx: {{ queue: {{
                     congestion_control: {{ block: {{ wait_before_close: 60000000 }} }},

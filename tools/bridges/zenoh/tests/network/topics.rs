@@ -77,7 +77,7 @@ fn each_side_sees_the_nodes_of_the_other() {
     });
     let publisher = tokens.iter().find(|key| key.contains("/MP/")).expect("its token");
     assert!(
-        publisher.contains("/:1:,5:,:,:,,/shoal1:")
+        publisher.contains(&format!("/:1:,5:,:,:,,/{}:", shoal_bridge::format::frame::own_mark()))
             && publisher.contains("/near/%up/test::msg::dds_::Bytes_/RIHS01_0707")
     );
 }
