@@ -21,7 +21,6 @@
 //! the last good receipt under a new origin, which can repeat messages. Plausible wrong numbers cannot be detected.
 //!
 //! A frame is the attachment of a Zenoh sample, in the encoding of `postcard`. The payload has its messages.
-//! An [`Extension`] may follow the frame. Bridges that know no extensions ignore it, and send none.
 
 use serde::{Deserialize, Serialize};
 pub use shoal_bridge_core::member::Site;
@@ -99,20 +98,6 @@ pub struct Frame {
     pub round: u32,
     /// The content of the frame.
     pub body: FrameBody,
-    /// `None`: the sending bridge is too old to send extensions, or has nothing to add.
-    #[serde(skip)]
-    pub extension: Option<Extension>,
-}
-
-/// What follows a frame.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Extension {
-    /// After an offer: the sender reports the liveliness of the publisher.
-    Offer,
-    /// After entries, if the sender knows the receiver's clock.
-    Entries(Timing),
-    /// After each frame of a receiver.
-    Receiver(Feedback),
 }
 
 /// The ages of the entries in a frame, and the limits for these ages.
@@ -129,18 +114,17 @@ pub struct Timing {
     pub ages: Vec<Duration>,
     /// The receiver may take these entries although earlier ones are missing.
     pub may_skip: bool,
-    /// The losses that no entry reports. They follow the frame's extension.
-    #[serde(skip)]
+    /// The losses that no entry reports.
     pub lost_upstream: UpstreamLosses,
 }
 
 /// Running counts of lost messages. Each range starts at the count that the receiver has confirmed (or that does not
 /// concern it), and ends at the current count.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UpstreamLosses {
     /// All subscriptions count these.
     pub live: Range<u64>,
-    /// Only the subscriptions that ask for history count these. Bridges of release 0.5.0 ignore them.
+    /// Only the subscriptions that ask for history count these.
     pub history: HistoryLosses,
 }
 
@@ -156,21 +140,6 @@ pub struct HistoryLosses {
     pub missing_now: u64,
     /// Subscriptions that already existed this long ago have counted these losses.
     pub counted_ago: Option<Duration>,
-}
-
-impl UpstreamLosses {
-    fn append_to(&self, bytes: &mut Vec<u8>) {
-        if !self.history.lost.is_empty() || !self.history.missing_at_start.is_empty() {
-            append(&(&self.live, &self.history), bytes);
-        } else if !self.live.is_empty() {
-            append(&self.live, bytes);
-        }
-    }
-
-    fn parse(bytes: &[u8]) -> Self {
-        let (live, rest) = postcard::take_from_bytes(bytes).unwrap_or_default();
-        Self { live, history: postcard::from_bytes(rest).unwrap_or_default() }
-    }
 }
 
 /// The clock and the limits of a receiver.
@@ -191,18 +160,18 @@ pub struct Feedback {
 pub enum FrameBody {
     /// The sender begins a round.
     Offer(Offer),
-    /// The sender transmits the next entries.
-    Entries(Vec<Entry>),
+    /// The sender transmits the next entries. They have no timing while the sender does not know the receiver's clock.
+    Entries(Vec<Entry>, Option<Timing>),
     /// The sender has no such feed.
     Closed,
     /// The receiver wants an offer.
     Ask,
     /// The receiver accepts an offer.
-    Accept(Accept),
+    Accept(Accept, Feedback),
     /// The receiver's rules keep this publisher out.
     Refuse,
     /// The receiver reports its progress.
-    Receipt(Receipt),
+    Receipt(Receipt, Feedback),
     /// The sender reports when the publisher was last alive, by the receiver's clock.
     Alive(Time),
 }
@@ -227,8 +196,7 @@ pub struct Accept {
     pub readers: Vec<Id>,
     /// The subscriptions that do not want every message.
     pub demands: Vec<(Id, Demand)>,
-    /// The sequence numbers of the messages whose bytes the receiver has already. They follow the frame's extension.
-    #[serde(skip)]
+    /// The sequence numbers of the messages whose bytes the receiver has already.
     pub held: Vec<u64>,
 }
 
@@ -291,37 +259,16 @@ pub struct Receipt {
     pub open: Vec<u64>,
 }
 
-fn append(part: &impl Serialize, bytes: &mut Vec<u8>) {
-    // Nothing in a frame can fail to be written to a vector.
-    let _ = postcard::to_extend(part, bytes);
-}
-
 impl Frame {
     /// Encodes the frame as the attachment of a Zenoh sample.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        append(self, &mut bytes);
-        let Some(extension) = &self.extension else { return bytes };
-        append(extension, &mut bytes);
-        match (&self.body, extension) {
-            (FrameBody::Accept(Accept { held, .. }), _) if !held.is_empty() => append(held, &mut bytes),
-            (_, Extension::Entries(timing)) => timing.lost_upstream.append_to(&mut bytes),
-            _ => {}
-        }
-        bytes
+        // Nothing in a frame can fail to be written to a vector.
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// The opposite of [`to_bytes`](Self::to_bytes). `None`: it is no frame.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
-        let (mut frame, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
-        if let Ok((extension, rest)) = postcard::take_from_bytes(rest) {
-            match (&mut frame.body, frame.extension.insert(extension)) {
-                (FrameBody::Accept(accept), _) => accept.held = postcard::from_bytes(rest).unwrap_or_default(),
-                (_, Extension::Entries(timing)) => timing.lost_upstream = UpstreamLosses::parse(rest),
-                _ => {}
-            }
-        }
-        Some(frame)
+        postcard::from_bytes(bytes).ok()
     }
 }
 
@@ -330,41 +277,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_has_these_bytes() {
+    fn only_a_whole_frame_is_read() {
         let item = Item::Message { length: 300, source_timestamp: 4, is_history: true };
         let entry = Entry { position: Position { number: 4, sequence: 5, days: 6 }, dropped: 7, item };
-        let frame = Frame { from: 1, feed: 2, round: 3, body: FrameBody::Entries(vec![entry]), extension: None };
-        let bytes = frame.to_bytes();
-        assert_eq!(bytes, [1, 2, 3, 1, 1, 4, 5, 6, 7, 1, 0xac, 2, 8, 1]);
-        assert!((0..bytes.len()).all(|length| Frame::parse(&bytes[..length]).is_none()));
-        assert_eq!(Frame::parse(&bytes), Some(frame.clone()));
-
-        let feedback = Feedback { now: Time(8), longest: 9, max_age: None, was_late: true };
-        let extended = Frame { extension: Some(Extension::Receiver(feedback)), ..frame.clone() };
-        assert_eq!(extended.to_bytes(), [&bytes[..], &[2, 8, 9, 0, 1]].concat());
+        let history = HistoryLosses { lost: 3..4, missing_at_start: 5..6, missing_now: 7, counted_ago: None };
+        let lost_upstream = UpstreamLosses { live: 1..2, history };
+        let ages = vec![Duration::from_secs(1)];
+        let timing = Timing { sent: Time(8), longest_delay: None, max_age: None, ages, may_skip: true, lost_upstream };
         let accept = Accept { receipt: None, readers: Vec::new(), demands: Vec::new(), held: vec![7] };
-        let holding = Frame { body: FrameBody::Accept(accept), ..extended.clone() };
-        assert_eq!(holding.to_bytes(), [1, 2, 3, 4, 0, 0, 0, 2, 8, 9, 0, 1, 1, 7]);
-        assert_eq!(Frame::parse(&holding.to_bytes()), Some(holding));
-        assert_eq!(Frame::parse(&extended.to_bytes()), Some(extended));
-        assert_eq!(Frame::parse(&[&bytes[..], &[99]].concat()), Some(frame), "an extension of a later release");
-        assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((3, 0xab, "laptop")));
+        let feedback = Feedback { now: Time(8), longest: 9, max_age: None, was_late: true };
+        for body in [FrameBody::Entries(vec![entry], Some(timing)), FrameBody::Accept(accept, feedback)] {
+            let frame = Frame { from: 1, feed: 2, round: 3, body };
+            let bytes = frame.to_bytes();
+            assert!((0..bytes.len()).all(|length| Frame::parse(&bytes[..length]).is_none()));
+            assert_eq!(Frame::parse(&bytes), Some(frame));
+        }
     }
 
     #[test]
-    fn lost_history_follows_the_count_that_older_bridges_read() {
-        let history = HistoryLosses { lost: 3..4, missing_at_start: 5..6, missing_now: 7, counted_ago: None };
-        let cases: [(_, &[u8]); 3] = [
-            (UpstreamLosses::default(), &[]),
-            (UpstreamLosses { live: 1..2, ..UpstreamLosses::default() }, &[1, 2]),
-            (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 5, 6, 7, 0]),
-        ];
-        for (losses, bytes) in cases {
-            let mut appended = Vec::new();
-            losses.append_to(&mut appended);
-            assert_eq!(appended, bytes);
-            assert_eq!(UpstreamLosses::parse(bytes), losses);
-            assert_eq!(postcard::from_bytes::<Range<u64>>(bytes).unwrap_or_default(), losses.live);
-        }
+    fn the_token_of_a_bridge_has_its_domain_site_and_name() {
+        assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((3, 0xab, "laptop")));
     }
 }

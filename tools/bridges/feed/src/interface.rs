@@ -1,7 +1,7 @@
 //! The interfaces between a feed and the domain, and the frames that a feed hands to the network. The sender reads the
 //! local publisher through a `Step`, and the receiver publishes through a `Sink`. Both produce `Transmit`s.
 
-use crate::frame::{Extension, FrameBody, Id};
+use crate::frame::{FrameBody, Id};
 use crate::path::Path;
 use shoal_bridge_core::local::cursor::Limits;
 use shoal_bridge_core::local::outbound::JoinPoints;
@@ -133,8 +133,6 @@ pub struct Transmit {
     pub round: u32,
     /// The content of the frame.
     pub body: FrameBody,
-    /// What follows the content.
-    pub extension: Option<Extension>,
     /// The bytes of the messages.
     pub payload: Vec<u8>,
     /// How the frame travels.
@@ -144,6 +142,6 @@ pub struct Transmit {
 impl Transmit {
     /// A frame without messages.
     pub fn urgent(round: u32, body: FrameBody) -> Self {
-        Self { round, body, extension: None, payload: Vec::new(), lane: Lane::Urgent }
+        Self { round, body, payload: Vec::new(), lane: Lane::Urgent }
     }
 }

@@ -7,7 +7,7 @@
 //! A position has two counters: `number` counts the feed's entries, and `sequence` the remote publisher's messages.
 
 use crate::delivery::{Arrival, Delivery, StreamInfo};
-use crate::frame::{Accept, Entry, Extension, Feedback, FrameBody, Id, Item, MAX_READERS, Offer, Receipt, Timing};
+use crate::frame::{Accept, Entry, Feedback, FrameBody, Id, Item, MAX_READERS, Offer, Receipt, Timing};
 use crate::interface::{Lane, LocalSubscription, MAX_SHORT_BYTES, Sink, Transmit, Watermark};
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{Time, least, span};
@@ -83,8 +83,6 @@ pub struct FeedReceiver<S: Sink> {
     asked: Option<Time>,
     /// Estimates the age of messages if the sender does not know this computer's clock.
     transit: Transit,
-    /// The sender reports the liveliness of the publisher.
-    gets_heartbeats: bool,
     /// The last entries were refused because they arrived too late.
     was_late: bool,
     /// Answers go as datagrams if the sender's last frame came that way.
@@ -116,7 +114,6 @@ impl<S: Sink> FeedReceiver<S> {
             retry: MIN_RETRY_INTERVAL,
             asked: None,
             transit: Transit::default(),
-            gets_heartbeats: false,
             was_late: false,
             answer_lane: Lane::Urgent,
             confirmed: None,
@@ -199,7 +196,7 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// Returns the answer to an offer. `None`: no subscription matches, or the proxy could not become a work queue.
-    pub fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
+    pub fn accept(&mut self, now: Time, round: u32, offer: &Offer) -> Option<Transmit> {
         let is_repeated = self.round == round;
         if round.wrapping_sub(self.round).min(self.round.wrapping_sub(round)) > OVERTAKEN_ROUNDS {
             // A new sender begins with a random round, and has its own loss counts.
@@ -211,7 +208,7 @@ impl<S: Sink> FeedReceiver<S> {
         }
         if is_repeated && self.state != State::Open {
             // The sender may have received an earlier answer that is now outdated, so ask for a new round.
-            return Some(self.transmit(now, FrameBody::Ask));
+            return Some(self.transmit(FrameBody::Ask));
         }
         let has_consumer = demands(&self.readers).any(|(_, demand)| *demand == Demand::Work);
         let lease = if has_consumer { offer.lease } else { None };
@@ -225,12 +222,11 @@ impl<S: Sink> FeedReceiver<S> {
         self.state = State::Open;
         self.asked = None;
         self.confirmed = self.receipt();
-        self.gets_heartbeats = is_extended;
         self.confirm_soon(now);
         let readers = self.readers.iter().map(|reader| reader.id).take(MAX_READERS).collect();
         let demands = demands(&self.readers).map(|(reader, demand)| (reader, demand.clone())).collect();
         let accept = Accept { receipt: self.confirmed.clone(), readers, demands, held: self.held.sequences() };
-        Some(self.transmit(now, FrameBody::Accept(accept)))
+        Some(self.transmit(FrameBody::Accept(accept, self.feedback(now))))
     }
 
     /// Publishes the entries if they are next in order and were not delayed by an outage. Returns the counts of
@@ -375,10 +371,10 @@ impl<S: Sink> FeedReceiver<S> {
         }
     }
 
-    /// Records that the publisher's Zenoh liveliness token is present. That renews its liveliness, unless the sender
-    /// sends heartbeats.
+    /// Records that the publisher's Zenoh liveliness token is present. That renews its liveliness, until the feed
+    /// runs. From then on the sender's heartbeats do.
     pub fn on_token_present(&mut self) {
-        if self.gets_heartbeats {
+        if self.state == State::Open || self.has_begun() {
             return;
         }
         if let Some(sink) = &mut self.sink {
@@ -419,10 +415,13 @@ impl<S: Sink> FeedReceiver<S> {
         self.delivery.receipt(self.sink.as_ref(), &self.readers)
     }
 
-    fn transmit(&self, now: Time, body: FrameBody) -> Transmit {
+    fn feedback(&self, now: Time) -> Feedback {
         let ReceiveLimits { longest, max_age } = self.limits;
-        let extension = Some(Extension::Receiver(Feedback { now, longest, max_age, was_late: self.was_late }));
-        Transmit { extension, lane: self.answer_lane, ..Transmit::urgent(self.round, body) }
+        Feedback { now, longest, max_age, was_late: self.was_late }
+    }
+
+    fn transmit(&self, body: FrameBody) -> Transmit {
+        Transmit { lane: self.answer_lane, ..Transmit::urgent(self.round, body) }
     }
 
     /// Returns the frame that has to be sent now, if there is one.
@@ -431,7 +430,7 @@ impl<S: Sink> FeedReceiver<S> {
         if self.state == State::Asking {
             self.asked = Some(now);
             self.due = Some(now + ASK_INTERVAL);
-            return Some(self.transmit(now, FrameBody::Ask));
+            return Some(self.transmit(FrameBody::Ask));
         }
         let receipt = self.receipt().filter(|_| self.state == State::Open)?;
         let is_new = self.confirmed.as_ref() != Some(&receipt);
@@ -443,7 +442,7 @@ impl<S: Sink> FeedReceiver<S> {
         }
         self.confirmed = Some(receipt.clone());
         self.unconfirmed_bytes = 0;
-        is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt)))
+        is_new.then(|| self.transmit(FrameBody::Receipt(receipt, self.feedback(now))))
     }
 }
 

@@ -8,7 +8,7 @@
 
 use crate::batcher::{Batch, Batcher, Capacity};
 use crate::filter::KeyOf;
-use crate::frame::{Accept, Extension, Feedback, FrameBody, Id, Item, MAX_READERS, Offer, Position, Receipt, Timing};
+use crate::frame::{Accept, Feedback, FrameBody, Id, Item, MAX_READERS, Offer, Position, Receipt, Timing};
 use crate::interface::{Lane, MAX_SHORT_BYTES, Step, TooLong, Transmit};
 use crate::path::Path;
 use crate::window::{BATCH, Sent, Window};
@@ -72,7 +72,7 @@ pub struct FeedSender {
     arrived: Option<Position>,
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
     behind: HashMap<Id, u64>,
-    /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
+    /// The receiver's limits and clock. `None` before the first round.
     feedback: Option<Feedback>,
     has_lost_receiver: bool,
     heartbeat: Option<Heartbeat>,
@@ -237,33 +237,23 @@ impl FeedSender {
     }
 
     /// Handles a frame from the receiver. Returns the counts of the messages and bytes that the frame confirms.
-    pub fn on_frame(
-        &mut self,
-        step: Step<'_, impl Stream>,
-        round: u32,
-        body: FrameBody,
-        feedback: Option<Feedback>,
-    ) -> Traffic {
+    pub fn on_frame(&mut self, step: Step<'_, impl Stream>, round: u32, body: FrameBody) -> Traffic {
         match (body, self.is_open, round == self.round) {
             (FrameBody::Ask, true, _) | (FrameBody::Ask, false, true) => self.offer_again(),
             // The offer is on its way, or was lost: repeat it soon.
             (FrameBody::Ask, false, false) => self.retry_at = least([self.retry_at, Some(step.now + MIN_RETRY)]),
-            (FrameBody::Accept(accept), false, true) => {
-                self.feedback = feedback;
+            (FrameBody::Accept(accept, feedback), false, true) => {
+                self.feedback = Some(feedback);
                 if let Some(offered) = self.offered {
                     step.path.record_round_trip(step.now, step.now - offered);
                 }
-                if let Some(feedback) = feedback {
-                    step.path.record_clock(step.now, feedback.now, self.offered);
-                }
+                step.path.record_clock(step.now, feedback.now, self.offered);
                 return self.open(step, accept);
             }
-            (FrameBody::Receipt(receipt), true, true) => {
+            (FrameBody::Receipt(receipt, feedback), true, true) => {
                 let Position { number, sequence, .. } = receipt.position;
-                self.feedback = feedback.or(self.feedback);
-                if let Some(feedback) = feedback {
-                    step.path.record_clock(step.now, feedback.now, self.window.sent_at(number));
-                }
+                self.feedback = Some(feedback);
+                step.path.record_clock(step.now, feedback.now, self.window.sent_at(number));
                 // A position beyond what was sent needs a new round. A receipt older than the last one is ignored.
                 if number > self.batcher.number || sequence > step.stream.head() {
                     self.offer_again();
@@ -391,7 +381,7 @@ impl FeedSender {
         // Age limits and heartbeats need the receiver's clock, which each receipt reports.
         let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
         let expires = has_age_limit || self.heartbeat.is_some();
-        let clock_due = step.path.stale_at().filter(|_| expires && self.feedback.is_some() && self.window.is_empty());
+        let clock_due = step.path.stale_at().filter(|_| expires && self.window.is_empty());
         // Even without a message, send an empty entry: to report losses, or to get a receipt or the receiver's clock.
         let has_losses = self.batcher.upstream.has_unsent(step.stream);
         let needs_receipt =
@@ -431,7 +421,7 @@ impl FeedSender {
     fn offer(&mut self, now: Time) -> Transmit {
         self.offered.get_or_insert(now);
         let offer = Transmit::urgent(self.round, FrameBody::Offer(self.offer.clone()));
-        Transmit { extension: Some(Extension::Offer), lane: self.lane(), ..offer }
+        Transmit { lane: self.lane(), ..offer }
     }
 
     /// Whether the receiver has yet to confirm something: a first entry, skipped messages, frames in flight, the
@@ -445,7 +435,7 @@ impl FeedSender {
     /// Turns a batch into a frame, chooses its lane, and adds it to the window.
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
         let Batch { entries, payload, ages, traffic, must_arrive } = batch;
-        let (clock, limits) = (self.feedback.and(step.path.clock(step.now)), step.limits);
+        let (clock, limits) = (step.path.clock(step.now), step.limits);
         // A best-effort feed may tolerate gaps. `may_skip`: the receiver may take this frame even if earlier ones are
         // lost. `may_be_lost`: this frame need not arrive. A datagram needs both, and must not overtake a long frame.
         let is_lossy = clock.is_some() && self.batcher.is_lossy(&limits);
@@ -461,8 +451,8 @@ impl FeedSender {
         let timing = clock.map(|sent| Timing { sent, longest_delay, max_age, ages, may_skip, lost_upstream });
         self.window
             .add(step.now, Sent { number: self.batcher.number, traffic, bytes: payload.len(), may_be_lost, is_long });
-        let body = FrameBody::Entries(entries);
+        let body = FrameBody::Entries(entries, timing);
         let lane = if is_datagram { Lane::Datagram } else { self.lane() };
-        Transmit { round: self.round, body, extension: timing.map(Extension::Entries), payload, lane }
+        Transmit { round: self.round, body, payload, lane }
     }
 }

@@ -37,7 +37,9 @@ impl RunningCount {
         if self.has_unsent(lost.clone()) {
             self.sent = Some((lost.end, number));
         }
-        self.unconfirmed(lost)
+        // The numbers of an empty range would only lengthen the frame, and move the receiver's count.
+        let unconfirmed = self.unconfirmed(lost);
+        if unconfirmed.is_empty() { 0..0 } else { unconfirmed }
     }
 
     fn confirm(&mut self, number: u64) {

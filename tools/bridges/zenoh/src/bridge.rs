@@ -115,8 +115,8 @@ pub struct Bridge {
     outbox: Outbox,
     callers: Callers,
     memory: Arc<MemoryQuotas>,
-    /// The remote publishers with AUTOMATIC liveliness, by token. `rmw_zenoh_cpp` and bridges without heartbeats report
-    /// only that such a publisher exists, so this bridge renews the lease while the token exists.
+    /// The remote publishers with AUTOMATIC liveliness, by token. `rmw_zenoh_cpp` reports only that such a publisher
+    /// exists, and so does a bridge until the feed runs. So this bridge renews the lease while the token exists.
     leases: Leases<String>,
     clocks: Clocks,
     status: StatusWriter,

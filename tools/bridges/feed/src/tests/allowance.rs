@@ -5,7 +5,7 @@
 //! each 50 kB in flight. Each frame that the receiver has rejected as late doubles that, and each receipt that comes
 //! quickly halves it again. This file derives all that from the frames alone, and not from the sender's own accounts.
 
-use crate::frame::{Extension, FrameBody, Item};
+use crate::frame::{FrameBody, Item};
 use crate::interface::Transmit;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
@@ -40,7 +40,7 @@ impl Allowance {
             self.round = frame.round;
             self.in_flight.clear();
         }
-        let FrameBody::Entries(entries) = &frame.body else { return };
+        let FrameBody::Entries(entries, _) = &frame.body else { return };
         let bytes = frame.payload.len();
         self.in_flight.extend(entries.last().map(|last| InFlight { number: last.position.number, bytes, sent: now }));
         let bytes: usize = self.in_flight.iter().map(|frame| frame.bytes).sum();
@@ -53,13 +53,12 @@ impl Allowance {
 
     /// Records a frame that the sender gets, when the publisher's last message is `head`.
     pub(super) fn record_received(&mut self, now: Time, head: u64, frame: &Transmit) {
-        let was_late = matches!(frame.extension, Some(Extension::Receiver(report)) if report.was_late);
         match &frame.body {
-            FrameBody::Accept(_) if was_late && frame.round == self.round => {
+            FrameBody::Accept(_, feedback) if feedback.was_late && frame.round == self.round => {
                 self.doublings = 10.min(self.doublings + 1)
             }
-            FrameBody::Receipt(_) if frame.round != self.round => {}
-            FrameBody::Receipt(receipt) if receipt.position.sequence <= head => {
+            FrameBody::Receipt(..) if frame.round != self.round => {}
+            FrameBody::Receipt(receipt, _) if receipt.position.sequence <= head => {
                 let count = self.in_flight.partition_point(|frame| frame.number <= receipt.position.number);
                 let confirmed: Vec<_> = self.in_flight.drain(..count).collect();
                 if confirmed.last().is_some_and(|last| last.bytes > 0 && now - last.sent < QUICK) {
@@ -67,7 +66,7 @@ impl Allowance {
                 }
             }
             // The sender begins a new round.
-            FrameBody::Ask | FrameBody::Receipt(_) => self.in_flight.clear(),
+            FrameBody::Ask | FrameBody::Receipt(..) => self.in_flight.clear(),
             _ => {}
         }
     }

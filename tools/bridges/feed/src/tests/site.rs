@@ -4,7 +4,7 @@ use super::allowance::Allowance;
 use super::domain::{Proxy, Publisher, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
-use crate::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
+use crate::frame::{Accept, Entry, Feedback, FrameBody, Item, Offer, Position, Receipt};
 use crate::interface::{Lane, LocalSubscription, Step, Transmit, Watermark};
 use crate::path::Path;
 use crate::receiver::{FeedReceiver, ReceiveLimits};
@@ -259,12 +259,17 @@ impl Site {
                     demands: Vec::new(),
                     held: Vec::new(),
                 };
-                self.there.send(now, Transmit::urgent(self.round, FrameBody::Entries(vec![entry])));
+                self.there.send(now, Transmit::urgent(self.round, FrameBody::Entries(vec![entry], None)));
+                let feedback = Feedback { now: now + self.ahead, longest: 1 << 20, max_age: None, was_late: false };
                 self.back.send(
                     now,
                     Transmit::urgent(
                         self.round,
-                        if self.rng.bool() { FrameBody::Receipt(receipt) } else { FrameBody::Accept(accept) },
+                        if self.rng.bool() {
+                            FrameBody::Receipt(receipt, feedback)
+                        } else {
+                            FrameBody::Accept(accept, feedback)
+                        },
                     ),
                 );
             }
@@ -274,22 +279,21 @@ impl Site {
     /// Returns when the receiver has more to do, by its own clock.
     fn receive(&mut self, now: Time) -> Option<Time> {
         let clock = now + self.ahead;
-        while let Some(Transmit { round, body, extension, payload, lane }) = self.there.receive(now) {
+        while let Some(Transmit { round, body, payload, lane }) = self.there.receive(now) {
             self.receiver.answer_lane = if lane == Lane::Datagram { lane } else { Lane::Urgent };
-            match (body, extension) {
-                (FrameBody::Offer(offer), _) => {
-                    if let Some(it) = self.receiver.accept(clock, round, &offer, true) {
+            match body {
+                FrameBody::Offer(offer) => {
+                    if let Some(it) = self.receiver.accept(clock, round, &offer) {
                         self.back.send(now, it);
                     }
                     if self.receiver.sequence().is_none() {
                         self.receiver.resume(self.watermark);
                     }
                 }
-                (FrameBody::Entries(entries), Some(Extension::Entries(timing))) => {
-                    self.receiver.take(clock, round, (&entries, Some(&timing)), &payload);
+                FrameBody::Entries(entries, timing) => {
+                    self.receiver.take(clock, round, (&entries, timing.as_ref()), &payload);
                 }
-                (FrameBody::Entries(entries), _) => _ = self.receiver.take(clock, round, (&entries, None), &payload),
-                (other, _) => panic!("a sender has sent {other:?}"),
+                other => panic!("a sender has sent {other:?}"),
             }
             self.watermark.sequence = self.watermark.sequence.max(self.receiver.sequence().unwrap_or(0));
         }
@@ -305,17 +309,8 @@ impl Site {
         let limits = Limits { newest, is_best_effort, burst: self.burst, ..Limits::default() };
         while let Some(frame) = self.back.receive(now) {
             self.allowance.record_received(now, stream.sent(), &frame);
-            let Transmit { round, body, extension, .. } = frame;
-            let feedback = extension.map(|extension| match extension {
-                Extension::Receiver(feedback) => feedback,
-                other => panic!("a receiver has sent {other:?}"),
-            });
-            self.sender.on_frame(
-                Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits },
-                round,
-                body,
-                feedback,
-            );
+            let step = Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits };
+            self.sender.on_frame(step, frame.round, frame.body);
         }
         let (step, mut frames) =
             (Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits }, Vec::new());

@@ -125,10 +125,10 @@ impl Bridge {
             FrameBody::Offer(offer) if !self.admit(frame.from, &offer.token) => {
                 self.outbox.answer(frame.from, frame.feed, frame.round, FrameBody::Refuse);
             }
-            FrameBody::Offer(_) | FrameBody::Entries(_) | FrameBody::Alive(_) | FrameBody::Closed => {
+            FrameBody::Offer(_) | FrameBody::Entries(..) | FrameBody::Alive(_) | FrameBody::Closed => {
                 self.feeds.on_frame(frame, &self.outbox)
             }
-            FrameBody::Ask | FrameBody::Accept(_) | FrameBody::Refuse | FrameBody::Receipt(_) => {
+            FrameBody::Ask | FrameBody::Accept(..) | FrameBody::Refuse | FrameBody::Receipt(..) => {
                 self.senders.on_frame(now(), frame, &self.outbox)
             }
         }

@@ -2,9 +2,8 @@
 //! request, so that another bridge executes it at most once although it may be sent again.
 //!
 //! - The query has a parameter with the number of the client's oldest open call. The other bridge then keeps the
-//!   response until a later query shows that it has arrived. Older bridges ignore the parameter.
-//! - A repeated request has 8 more bytes in its attachment. Older bridges drop such a request, so they never execute
-//!   it twice. `rmw_zenoh_cpp` gets no repeated request.
+//!   response until a later query shows that it has arrived. `rmw_zenoh_cpp` ignores the parameter.
+//! - A repeated request has 8 more bytes in its attachment. `rmw_zenoh_cpp` gets no repeated request.
 
 use shoal_rmw::Gid;
 use shoal_rmw::action_names::{GET_RESULT, key_has_part};

@@ -10,7 +10,7 @@
 use super::watermarks::{StreamId, Watermarks, stream_id};
 use crate::domain::{Proxy, RemovalCause};
 use crate::error::{Result, link};
-use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
+use crate::format::frame::{Frame, FrameBody, Id, Site};
 use crate::link::outbox::{Outbox, Priorities};
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
@@ -64,19 +64,15 @@ pub(crate) struct FeedReceivers {
 fn receive(all: &Feeds, watermarks: &Mutex<Watermarks>, inbox: &Inbox, sample: &Sample) {
     let Some(frame) = sample.attachment().and_then(|attached| Frame::parse(&attached.to_bytes())) else { return };
     let known = all.lock().get(&frame.feed).cloned();
-    if let (FrameBody::Offer(_) | FrameBody::Entries(_), Some(feed)) = (&frame.body, &known) {
+    if let (FrameBody::Offer(_) | FrameBody::Entries(..), Some(feed)) = (&frame.body, &known) {
         let is_datagram = sample.priority() == Priority::RealTime;
         feed.lock().receiver.answer_lane = if is_datagram { Lane::Datagram } else { Lane::Urgent };
     }
     match (&frame.body, known) {
-        (FrameBody::Entries(entries), Some(feed)) => {
-            let timing = match &frame.extension {
-                Some(Extension::Entries(timing)) => Some(timing),
-                _ => None,
-            };
+        (FrameBody::Entries(entries, timing), Some(feed)) => {
             let feed = &mut *feed.lock();
             let (now, before) = (now(), feed.receiver.due());
-            feed.counter.add(feed.receiver.take(now, frame.round, (entries, timing), sample.payload()));
+            feed.counter.add(feed.receiver.take(now, frame.round, (entries, timing.as_ref()), sample.payload()));
             feed.record_watermark(now, watermarks);
             // The main loop has to learn the new time at which to poll this feed.
             if feed.receiver.due() != before {
@@ -152,12 +148,12 @@ impl FeedReceivers {
     }
 
     /// Handles a sender's frame that Zenoh's threads have passed on to the main loop.
-    pub(crate) fn on_frame(&mut self, Frame { from, feed: id, round, body, extension }: Frame, outbox: &Outbox) {
+    pub(crate) fn on_frame(&mut self, Frame { from, feed: id, round, body }: Frame, outbox: &Outbox) {
         let transmit = match body {
             FrameBody::Offer(offer) => {
                 let watermarks = self.watermarks.clone();
                 self.with(id, |feed| {
-                    let answer = feed.receiver.accept(now(), round, &offer, extension.is_some());
+                    let answer = feed.receiver.accept(now(), round, &offer);
                     // No entry has arrived yet, so continue from the watermark of an earlier proxy.
                     if feed.receiver.sequence().is_none() {
                         let stream = feed.stream.insert(stream_id(&feed.key, offer.origin));

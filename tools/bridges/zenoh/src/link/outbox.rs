@@ -58,11 +58,11 @@ impl Outbox {
     }
 
     pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, priorities: Priorities) {
-        let Transmit { round, body, extension, payload, lane } = transmit;
+        let Transmit { round, body, payload, lane } = transmit;
         // Datagrams overtake all queued messages, so a topic of low priority (a high number) must not use them.
-        let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(body, FrameBody::Entries(_));
+        let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(body, FrameBody::Entries(..));
         let lane = if is_low { Lane::Short } else { lane };
-        let frame = Frame { from: self.site, feed, round, body, extension };
+        let frame = Frame { from: self.site, feed, round, body };
         let put = self.session.put(frame::address(self.domain, to), payload).attachment(frame.to_bytes());
         let put = put.allowed_destination(Locality::Remote).congestion_control(CongestionControl::Block);
         let put = match lane {

@@ -127,7 +127,7 @@ fn reason_to_give_up(now: Time, call: &Call, is_deduplicated: bool, failures: u3
     } else if call.first_sent.is_some() && !is_deduplicated && !call.may_repeat() {
         Some("it was lost, or its response was, and rmw_zenoh_cpp would execute it twice")
     } else if failures >= max_failures {
-        Some("the other side refuses it, or its bridge is too old to take it again")
+        Some("the other side refuses it")
     } else if now - call.taken > LONGEST_CALL {
         Some("its service cannot be reached")
     } else {

@@ -7,7 +7,7 @@
 
 use super::sample_sender::{SampleSender, Turn};
 use crate::error::Result;
-use crate::format::frame::{self, Extension, Frame, FrameBody, Id, Offer, Position, Site};
+use crate::format::frame::{self, Frame, FrameBody, Id, Offer, Position, Site};
 use crate::format::token::{self, Token};
 use crate::link::outbox::priorities;
 use crate::routes::exports::Exports;
@@ -194,17 +194,13 @@ impl Publication {
     /// Handles a frame from the receiver of the feed. Returns the message and byte counts that it confirms.
     pub(super) fn on_frame(&mut self, now: Time, frame: Frame, relays: &Relays<Id>, path: &mut Path) -> Traffic {
         self.must_confirm = true;
-        let feedback = match frame.extension {
-            Some(Extension::Receiver(feedback)) => Some(feedback),
-            _ => None,
-        };
         let relay = self.local.relays(relays).next();
         match (&mut self.transport, frame.body, relay) {
             (transport, FrameBody::Refuse, _) => *transport = Transport::Refused(now + REOFFER_INTERVAL),
             (Transport::Feed(_, feed), body, Some(relay)) => {
                 let stream = &Ring { progress: &self.local.progress, relay };
                 let step = Step { now, stream, join_points: &mut self.local.join_points, path, limits: self.limits };
-                return feed.on_frame(step, frame.round, body, feedback);
+                return feed.on_frame(step, frame.round, body);
             }
             _ => {}
         }

@@ -74,8 +74,8 @@ impl PeerRules {
                 }
                 passes
             }
-            FrameBody::Entries(_) | FrameBody::Alive(_) => self.feeds.contains(&(direction, feed)),
-            FrameBody::Accept(_) | FrameBody::Receipt(_) | FrameBody::Refuse => {
+            FrameBody::Entries(..) | FrameBody::Alive(_) => self.feeds.contains(&(direction, feed)),
+            FrameBody::Accept(..) | FrameBody::Receipt(..) | FrameBody::Refuse => {
                 self.feeds.contains(&(direction.reversed(), feed))
             }
             FrameBody::Ask | FrameBody::Closed => true,
@@ -129,7 +129,7 @@ mod tests {
     }
 
     fn frame(feed: Id, body: FrameBody) -> Subject<'static> {
-        Subject::Frame(Box::new(Frame { from: 1, feed, round: 1, body, extension: None }))
+        Subject::Frame(Box::new(Frame { from: 1, feed, round: 1, body }))
     }
 
     /// The offer of a publisher, and its feed.
@@ -160,7 +160,7 @@ mod tests {
         assert!(!permit(In, frame(command_feed, command)) && permit(Out, frame(map_feed, map)));
         let ways = [(Out, map_feed), (In, map_feed), (In, command_feed), (Out, command_feed)];
         assert_eq!(
-            ways.map(|(way, feed)| permit(way, frame(feed, FrameBody::Entries(Vec::new())))),
+            ways.map(|(way, feed)| permit(way, frame(feed, FrameBody::Entries(Vec::new(), None)))),
             [true, false, false, false]
         );
     }
