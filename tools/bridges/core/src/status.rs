@@ -43,7 +43,6 @@ impl std::fmt::Display for TopicStatus {
 
 /// The state of one link, and the measurements of the peer at its other end.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
-#[serde(default)]
 pub struct LinkStatus {
     /// The address of the peer.
     pub address: String,

@@ -17,7 +17,6 @@ pub struct Traffic {
     /// The number of messages that were published but did not cross.
     pub dropped: u64,
     /// An upper bound of the `messages` that one reliable reader has lost, because they were replaced unacknowledged.
-    #[serde(default)]
     pub unknown: u64,
 }
 

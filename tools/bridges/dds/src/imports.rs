@@ -15,7 +15,7 @@ use crate::failover::Failover;
 use crate::keys;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{self, Key, OVERLAP, SITE_BITS, site_key};
-use shoal_bridge_core::member::Site;
+use shoal_bridge_core::member::{DDS_NODE, Site};
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rules::Refusal;
@@ -25,10 +25,6 @@ use shoal_client::installed::type_hash;
 use shoal_message::idl;
 use shoal_rmw::Kind;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-
-// On DDS, a bridge's node is named `<DDS_NODE>_<site in hexadecimal>`. A leading zero before the site means that the
-// bridge preserves source timestamps, which earlier releases do not.
-pub(crate) use shoal_bridge_core::member::DDS_NODE;
 
 /// The node of the endpoints that belong to no ROS node. ROS uses the same name for them.
 const BARE_NODE: &str = "_CREATED_BY_BARE_DDS_APP_";
@@ -70,8 +66,6 @@ pub(crate) struct Imports {
     pub(crate) ignored: HashMap<String, HashMap<Guid, Ignored>>,
     /// The participants that are DDS bridges, with their sites.
     pub(crate) bridges: HashMap<ParticipantId, Site>,
-    /// The bridges that pass source timestamps on. Only then can both bridges carry a topic without duplicates.
-    pub(crate) timestamping_bridges: HashSet<ParticipantId>,
     /// The endpoints that only a Zenoh bridge shows.
     pub(crate) left_to_zenoh: HashMap<Guid, Key>,
     /// The publishers that both bridges show.
@@ -90,6 +84,7 @@ pub(crate) struct Imports {
     counts: HashMap<ParticipantId, usize>,
 }
 
+/// The participants that are DDS bridges. On DDS, a bridge's node is named `<DDS_NODE>_<site in hexadecimal>`.
 pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
     let site =
         |node: &AnnouncedNode| Site::from_str_radix(node.name.strip_prefix(DDS_NODE)?.strip_prefix('_')?, 16).ok();
@@ -98,12 +93,6 @@ pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
         .iter()
         .filter_map(|(id, announcement)| Some((*id, announcement.as_ref()?.nodes.iter().find_map(site)?)));
     sites.map(|(id, site)| (id, site & SITE_BITS)).collect()
-}
-
-fn timestamping_bridges(graph: &Graph) -> HashSet<ParticipantId> {
-    let is_marked = |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
-    let found = graph.announcements.iter().filter(|(_, known)| known.iter().flat_map(|it| &it.nodes).any(is_marked));
-    found.map(|(id, _)| *id).collect()
 }
 
 /// The inputs of one decision.
@@ -125,8 +114,7 @@ impl Imports {
     pub(crate) fn of(inputs: &Inputs<'_>) -> Self {
         let Inputs { options, site, graph, exports, before, .. } = *inputs;
         let bridges = bridges(graph);
-        let timestamping_bridges = timestamping_bridges(graph);
-        let mut imports = Self { bridges: bridges.clone(), timestamping_bridges, ..Self::default() };
+        let mut imports = Self { bridges: bridges.clone(), ..Self::default() };
         let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&(site & SITE_BITS));
         // Another bridge's nodes are never forwarded, so that no set of bridges can make a loop.
         let admit = |participant, namespace: &str, name: &str, duplicate| -> NodeVerdict {
@@ -221,13 +209,12 @@ impl Imports {
     /// Decides on an endpoint that a Zenoh bridge shows. `None`: this bridge shows it too (failover or handover).
     fn leave_to_zenoh(&mut self, guid: Guid, key: Key, endpoint: Endpoint, inputs: &Inputs<'_>) -> Option<Ignored> {
         let Inputs { exports, failover, before, .. } = *inputs;
-        let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
-        // Two bridges can carry one topic only if the source timestamps reveal duplicates. Both carry a writer that
+        // Two bridges can carry one topic, because the source timestamps reveal duplicates. Both carry a writer that
         // Zenoh fails to deliver (`is_needed`), and briefly an endpoint that already has a proxy (`may_overlap`).
-        let may_share = is_topic && self.timestamping_bridges.contains(&guid.participant());
-        let may_fail_over = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
+        let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
+        let may_fail_over = endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
         let is_needed = may_fail_over && failover.writers.contains(&guid);
-        let may_overlap = may_share && before.endpoints.contains_key(&guid);
+        let may_overlap = is_topic && before.endpoints.contains_key(&guid);
         if is_needed || (may_overlap && self.waits_for_zenoh(guid, inputs)) {
             if may_fail_over {
                 self.in_both.insert(guid, key);
@@ -235,7 +222,7 @@ impl Imports {
             return None;
         }
         let is_silent = self.bridges.get(&guid.participant()).is_some_and(|site| failover.silent_sites.contains(site));
-        if may_share && endpoint.kind == Kind::Subscription && is_silent {
+        if endpoint.kind == Kind::Subscription && is_silent {
             self.expected_readers.insert(guid, with_hash(guid, endpoint, inputs));
         }
         self.left_to_zenoh.insert(guid, key);

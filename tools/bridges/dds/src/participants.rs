@@ -14,11 +14,10 @@ use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
 use crate::fast_dds::{DdsNode, DdsWriter, Mute, Participant, ParticipantFactory, add_announcement_writer, add_own};
-use crate::imports::DDS_NODE;
 use crate::views::Views;
 use crate::writer::WriterFactory;
 use parking_lot::Mutex;
-use shoal_bridge_core::member::Site;
+use shoal_bridge_core::member::{DDS_NODE, Site};
 use shoal_bridge_core::time::{Time, now};
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,7 +81,7 @@ impl Participants {
     fn open_participant(&self, index: usize) -> Result<Entry> {
         let participant = self.factory.create()?;
         let namespace = if index == 0 { "/".into() } else { format!("/_{index}") };
-        let own_node = participant.create_node(&namespace, &format!("{DDS_NODE}_0{:x}", self.site))?;
+        let own_node = participant.create_node(&namespace, &format!("{DDS_NODE}_{:x}", self.site))?;
         let id = own_participant(&own_node)?;
         let mute = Some(Mute::of(id));
         if self.entries.iter().any(|entry| entry.id == id) {

@@ -2,8 +2,7 @@
 //! senders that left before they got a proxy, and reports topics that move between the Zenoh bridge and this one.
 //!
 //! An *expected reader* is a DDS reader that gets messages without a proxy, through a relay that the graph does not
-//! show. Its node is not known yet, or it is left to a Zenoh link that is silent. A *timestamping bridge* is a remote
-//! DDS bridge that passes source timestamps on. Only then can a duplicate that came through Zenoh be recognized.
+//! show. Its node is not known yet, or it is left to a Zenoh link that is silent.
 
 use crate::discovery::Graph;
 use crate::entity::Guid;
@@ -60,7 +59,6 @@ impl Proxies {
     pub(crate) fn update(&mut self, mut imports: Imports, routes: &mut Routes) {
         routes.inward.ignore(std::mem::take(&mut imports.ignored));
         let before = std::mem::take(&mut self.imports);
-        self.imports.timestamping_bridges.clone_from(&imports.timestamping_bridges);
         report_handovers(&before, &imports);
         for key in imports.nodes.difference(&before.nodes) {
             if let Err(reason) = self.node(key) {
@@ -98,9 +96,7 @@ impl Proxies {
 
     /// Adds a reader's relay, hidden if there is no `node`. A reader taken over from Zenoh also gets recent messages.
     fn add_reader(&self, guid: Guid, node: Option<&Arc<Node>>, reader: &Endpoint, routes: &mut Routes) -> Result<()> {
-        let can_deduplicate = self.imports.timestamping_bridges.contains(&guid.participant());
-        let left = if can_deduplicate { self.left_since.get(&guid) } else { None };
-        let since = left.map(|left| (now() - REPEAT_WINDOW).max(*left));
+        let since = self.left_since.get(&guid).map(|left| (now() - REPEAT_WINDOW).max(*left));
         routes.outward.add_reader(guid, node, reader, self.view.to_network(reader.kind, &reader.name), since)
     }
 
@@ -197,8 +193,6 @@ impl Proxies {
     fn add(&mut self, guid: Guid, Import { node, endpoint, is_forwarded, key }: &Import, routes: &mut Routes) {
         let added = self.node(node).and_then(|node| match endpoint.kind {
             Kind::Publisher => {
-                let can_deduplicate = self.imports.timestamping_bridges.contains(&guid.participant());
-                let key = if can_deduplicate { *key } else { None };
                 // With `names`, a message that both bridges carry is published only once.
                 let names = key.and_then(|key| self.handover.message_names(key, history(&endpoint.qos) > 0));
                 routes.inward.add_writer(now(), guid, &node, endpoint, *is_forwarded, names)
@@ -238,19 +232,15 @@ fn report_handovers(before: &Imports, imports: &Imports) {
     let directions = [(before, imports, false), (imports, before, true)];
     for (shown, left, is_to_dds) in directions {
         let direction = if is_to_dds { "Zenoh to DDS" } else { "DDS to Zenoh" };
-        let moved = left.left_to_zenoh.keys().filter_map(|guid| Some((guid, &shown.endpoints.get(guid)?.endpoint)));
-        let moved: Vec<_> = moved.filter(|(_, endpoint)| endpoint.kind == Kind::Publisher).collect();
-        let topics: BTreeSet<_> = moved.iter().map(|(_, endpoint)| &endpoint.name).collect();
+        let moved = left.left_to_zenoh.keys().filter_map(|guid| Some(&shown.endpoints.get(guid)?.endpoint));
+        let publishers = moved.filter(|endpoint| endpoint.kind == Kind::Publisher);
+        let topics: BTreeSet<_> = publishers.map(|endpoint| &endpoint.name).collect();
         let Some(first) = topics.first() else { continue };
+        let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
         if is_to_dds {
             for topic in &topics {
                 losses::add_to_status(LossCause::Interruption, now(), topic, LOST_IN_HANDOVER);
             }
-        }
-        let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
-        if moved.iter().any(|(guid, _)| !shown.timestamping_bridges.contains(&guid.participant())) {
-            log::warn!("{text}. Messages may be lost without being counted, or arrive again. Upgrade that robot");
-        } else if is_to_dds {
             log::warn!(
                 "{text}. Messages that Zenoh has not delivered may be lost without being counted. A subscription that \
                  has just started may get messages of the last 1.5 s"

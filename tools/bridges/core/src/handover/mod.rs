@@ -146,7 +146,7 @@ impl Handover {
     }
 
     /// What the Zenoh bridges have [announced](Self::announce). `None`: it is unknown what they deliver, because one of
-    /// them is of an earlier release, or the logs have no file.
+    /// them has not written its note yet, or the logs have no file.
     pub fn silent_sites(&self) -> Option<HashSet<Site>> {
         let notes: Vec<_> = self.notes_of_others().collect::<Option<_>>()?;
         self.logs.is_some().then(|| notes.into_iter().flatten().map(|site| site & SITE_BITS).collect())

@@ -89,9 +89,7 @@ pub(crate) struct ActionCalls {
 
 fn read(context: &Context, file: &str) -> Option<(Vec<Call>, Clients)> {
     let (bytes, _) = files::read(context, file)?;
-    let (calls, rest) = postcard::take_from_bytes(&bytes).ok()?;
-    // The file of an older release ends after the calls.
-    Some((calls, postcard::from_bytes(rest).unwrap_or_default()))
+    postcard::from_bytes(&bytes).ok()
 }
 
 impl ActionCalls {
