@@ -14,6 +14,7 @@ pub mod endpoint;
 pub mod files;
 pub mod handover;
 pub mod inbox;
+pub mod json;
 pub mod local;
 pub mod losses;
 pub mod member;

@@ -167,11 +167,7 @@ fn print_status(domain_id: usize, as_json: bool) -> Result<(), Failure> {
 /// The same JSON with an escape sequence for each character beyond ASCII. A terminal acts on some of those characters,
 /// and peers choose the names in the status.
 fn in_ascii(json: &str) -> String {
-    let escape = |unit: u16| match u8::try_from(unit) {
-        Ok(byte @ ..0x7f) => char::from(byte).to_string(),
-        _ => format!("\\u{unit:04x}"),
-    };
-    json.encode_utf16().map(escape).collect()
+    crate::json::escape(json, |c| c > '~')
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Escapes text that comes from nodes or files, so that the text cannot control the terminal or reorder a line.
 
 use serde_json::Value;
+use shoal_bridge_core::json;
 use std::borrow::Cow;
 
 /// Whether a terminal or a browser would act on this character instead of showing it.
@@ -22,29 +23,12 @@ pub fn plain_lines(text: &str) -> String {
 
 /// One line of JSON that is safe to print: some terminals act on characters that JSON does not have to escape.
 pub fn plain_json(value: &Value) -> String {
-    escape_json(value.to_string())
+    json::escape(&value.to_string(), is_control)
 }
 
 /// Works like [`plain_json`], with one indented line for each value.
 pub fn indented_json(value: &Value) -> String {
-    escape_json(format!("{value:#}"))
-}
-
-fn escape_json(json: String) -> String {
-    // Line breaks occur only between values. Other control characters occur only in strings, where an escape is valid.
-    let needs_escape = |c| c != '\n' && is_control(c);
-    if !json.contains(needs_escape) {
-        return json;
-    }
-    let mut out = String::new();
-    for c in json.chars() {
-        if needs_escape(c) {
-            out.push_str(&format!("\\u{:04x}", u32::from(c)));
-        } else {
-            out.push(c);
-        }
-    }
-    out
+    json::escape(&format!("{value:#}"), is_control)
 }
 
 #[cfg(test)]
