@@ -8,10 +8,10 @@ use std::fmt::Display;
 use std::time::Duration;
 
 /// The shortest time between two lines about the same losses.
-const LOG_PERIOD: Duration = Duration::from_secs(60);
+const LOG_PERIOD: Duration = Duration::from_mins(1);
 
 /// The status names a loss for this long.
-pub const RECENT: Duration = Duration::from_secs(300);
+pub const RECENT: Duration = Duration::from_mins(5);
 
 /// The GUID of a DDS reader.
 pub type Reader = [u8; 16];

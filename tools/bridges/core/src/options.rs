@@ -145,7 +145,7 @@ impl FromStr for Address {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (protocol, address) = text.split_once('/').unwrap_or(("tcp", text));
         let parsed = address.rsplit_once(':').and_then(|(host, port)| {
-            let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+            let host = host.strip_circumfix('[', ']').unwrap_or(host);
             let is_right = !host.is_empty() && !host.contains(['/', '?', '#', ' ', ',', '[', ']']);
             let (is_tls, port) = (protocol == "tls", port.parse().ok()?);
             (is_right && (is_tls || protocol == "tcp")).then(|| Self { is_tls, host: host.to_owned(), port })

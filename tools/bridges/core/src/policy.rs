@@ -137,7 +137,7 @@ impl TopicSetting {
         let policy = &mut self.policy;
         match (key, value.to_ascii_lowercase().as_str()) {
             ("rate", rate) => {
-                let rate = number(rate.strip_suffix("hz").unwrap_or(rate), 0.001);
+                let rate = number(rate.trim_suffix("hz"), 0.001);
                 policy.rate = Some(rate.ok_or("give messages per second, such as rate=5 or rate=0.2")?);
             }
             ("bytes", size) => {
@@ -169,7 +169,7 @@ fn number(text: &str, least: f64) -> Option<f64> {
 
 /// Parses a size, which may end in `/s`. `text` is in lower case.
 pub fn bytes(text: &str) -> Option<f64> {
-    shoal_client::parse_size(text.strip_suffix("/s").unwrap_or(text))
+    shoal_client::parse_size(text.trim_suffix("/s"))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use values::{Quota, Seconds, Text};
 
 /// The default of `--patience`.
 const DEFAULT_RECONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-const LINK_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
+const LINK_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
 
 /// DDS derives its UDP ports from the domain ID. From this ID on, they do not fit into 16 bits.
 const FIRST_INVALID_DDS_DOMAIN: usize = 233;

@@ -16,7 +16,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 /// A DDS endpoint that appears later than this after the interruption counts as a new one.
-const REDISCOVERY_TIMEOUT: Duration = Duration::from_secs(120);
+const REDISCOVERY_TIMEOUT: Duration = Duration::from_mins(2);
 
 const CALLS: &str = "calls that were open or made during an interruption of DDS may get no response";
 const MESSAGES: &str = "messages that were published during an interruption of DDS may be lost";

@@ -175,7 +175,7 @@ impl Log {
         let mut origins: Vec<u32> = self.named_by(bridge).map(|named| named.origin).collect();
         origins.dedup();
         origins.sort_unstable();
-        if origins.windows(2).any(|pair| pair[0] == pair[1]) {
+        if origins.array_windows().any(|[one, next]| one == next) {
             return None;
         }
         Some(self.named_by(bridge).next_back()?.timestamp)

@@ -46,7 +46,7 @@ pub const OVERLAP: Duration = Duration::from_secs(1);
 
 /// After a bridge has ended, the other one may repeat its last messages for this long. The other robot may notice the end
 /// only when the link times out.
-const SHARED_AFTER_END: Duration = Duration::from_secs(60);
+const SHARED_AFTER_END: Duration = Duration::from_mins(1);
 
 const FILE: &str = "message-names";
 

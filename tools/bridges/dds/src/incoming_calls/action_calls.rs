@@ -26,7 +26,7 @@ use std::time::Duration;
 const RESPONSE_RETENTION: Duration = Duration::from_secs(30);
 
 /// How long the calls of a client that is out of reach are kept.
-const ABSENCE_TIMEOUT: Duration = Duration::from_secs(600);
+const ABSENCE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The default depth of a client. This many responses are kept for it, and half as many calls are continued at once.
 const CLIENT_DEPTH: usize = 10;

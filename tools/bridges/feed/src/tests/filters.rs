@@ -25,7 +25,7 @@ fn site(qos: Qos, bytes_per_second: f64, filters: &[&str]) -> Site {
 /// Sends a burst each second. Returns the last bytes of the numbers that have crossed, and how many messages are lost.
 fn send_bursts(mut publisher: Publisher, site: Site, bursts: u64) -> (Vec<u8>, u64) {
     let mut sites = [site];
-    simulate(&mut publisher, &mut sites, Time(0) + Duration::from_secs(60), |publisher| {
+    simulate(&mut publisher, &mut sites, Time(0) + Duration::from_mins(1), |publisher| {
         if publisher.now > Time(0) {
             for _ in 0..BURST {
                 publisher.publish(8);

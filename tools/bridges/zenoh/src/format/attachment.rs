@@ -17,7 +17,7 @@ const LENGTH: usize = 33;
 const OLDEST_OPEN: &str = "shoal_open";
 
 /// How long a service may take to answer. No request is sent after this time.
-pub const LONGEST_CALL: Duration = Duration::from_secs(600);
+pub const LONGEST_CALL: Duration = Duration::from_mins(10);
 
 /// The error reply to a repeated request whose response has arrived already.
 pub const ALREADY_ANSWERED: &str = "it was answered before";

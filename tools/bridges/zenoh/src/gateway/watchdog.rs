@@ -33,7 +33,7 @@ const MAX_DOUBLINGS: u32 = 4;
 const MIN_STARTUP_TIME: Duration = Duration::from_secs(30);
 
 /// On a link older than this, the initial declarations count as complete even if the peer has not paused.
-pub(super) const MAX_STARTUP_TIME: Duration = Duration::from_secs(600);
+pub(super) const MAX_STARTUP_TIME: Duration = Duration::from_mins(10);
 
 pub(super) struct Watchdog<'a> {
     links: &'a Links,

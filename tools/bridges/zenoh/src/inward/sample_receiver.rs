@@ -46,7 +46,7 @@ const MAX_MISSED: usize = 4096;
 const MAX_SKEW_SECONDS: f64 = 10.0;
 
 /// The time limit for the replies to a history query. It has to cover a large map on a slow link.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
+const REPLY_TIMEOUT: Duration = Duration::from_mins(10);
 
 struct Message {
     source_timestamp: i64,

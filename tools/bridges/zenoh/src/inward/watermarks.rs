@@ -24,7 +24,7 @@ const KIND: &str = "tally";
 const RECORD: usize = 32;
 
 /// The watermark of a stream without a feed is kept for this long.
-const RETENTION: Duration = Duration::from_secs(300);
+const RETENTION: Duration = Duration::from_mins(5);
 
 pub(crate) type StreamId = u64;
 

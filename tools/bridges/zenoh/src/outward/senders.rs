@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// An older checkpoint is ignored, because publishers do not keep their undelivered messages for longer.
-const MAX_CHECKPOINT_AGE: Duration = Duration::from_secs(60);
+const MAX_CHECKPOINT_AGE: Duration = Duration::from_mins(1);
 
 /// The progress of the feeds to one site, by Zenoh key. The bridge saves it in the domain's folder for the next bridge.
 ///

@@ -1,10 +1,11 @@
 //! A connection on loopback that a test can pull.
 
 use crate::running::until;
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 
 #[derive(Default)]
@@ -34,7 +35,7 @@ fn connect(endpoint: &str) -> std::io::Result<TcpStream> {
 fn pass_on(from: &TcpStream, to: &TcpStream, shared: &Arc<Shared>) {
     let [mut from, mut to, kept] = [from, to, to].map(|end| end.try_clone().expect("a descriptor"));
     to.set_nodelay(true).expect("it is TCP");
-    shared.ends.lock().expect("no thread panics").push(kept);
+    shared.ends.lock().push(kept);
     let shared = shared.clone();
     std::thread::spawn(move || {
         let mut buffer = vec![0; 1 << 16];
@@ -104,13 +105,13 @@ impl Cable {
 
     /// Until the guard is dropped, what is sent waits, as it does in a socket during an outage.
     pub fn hold(&self) -> RwLockWriteGuard<'_, ()> {
-        self.shared.gate.write().expect("no thread panics")
+        self.shared.gate.write()
     }
 
     /// Both sides learn that it is dead.
     pub fn pull(&self) {
         self.swallow();
-        for end in self.shared.ends.lock().expect("no thread panics").drain(..) {
+        for end in self.shared.ends.lock().drain(..) {
             drop(end.shutdown(Shutdown::Both));
         }
     }

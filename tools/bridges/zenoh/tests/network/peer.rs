@@ -1,6 +1,7 @@
 //! A process on another computer that speaks as `rmw_zenoh_cpp` does.
 
 use crate::common::bytes_type;
+use parking_lot::Mutex;
 use shoal_bridge::format::attachment::Attachment;
 use shoal_bridge::format::frame::Site;
 use shoal_bridge::format::names::data_key;
@@ -8,7 +9,7 @@ use shoal_bridge::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_rmw::{Durability, Gid, Kind, Qos, Reliability, TypeHash};
 use shoal_test_support::patience;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use zenoh::liveliness::LivelinessToken;
 use zenoh::sample::Sample;
@@ -139,7 +140,7 @@ impl Peer {
             let attachment = Attachment::of(sample.attachment()).expect("each message says who sent it");
             let payload = sample.payload().to_bytes();
             assert_eq!(payload[..4], HEADER);
-            hearing.lock().expect("nobody panics").push((attachment, payload[4..].to_vec()));
+            hearing.lock().push((attachment, payload[4..].to_vec()));
         };
         let builder = self.session.declare_subscriber(self.key(topic)).callback(on_frame).advanced();
         let subscriber = if qos.durability == Durability::TransientLocal {
@@ -178,7 +179,7 @@ impl Talker {
 impl Listener {
     /// The bodies that came up to now.
     pub fn bodies(&self) -> Vec<Vec<u8>> {
-        self.heard.lock().expect("nobody panics").iter().map(|(_, body)| body.clone()).collect()
+        self.heard.lock().iter().map(|(_, body)| body.clone()).collect()
     }
 }
 

@@ -31,7 +31,7 @@ fn messages_of_the_domain_reach_the_network() {
     }
     let heard = until_heard(&listener, 200);
     assert_eq!(heard, (1..=200).map(|number| vec![number]).collect::<Vec<_>>());
-    let heard = listener.heard.lock().expect("nobody panics");
+    let heard = listener.heard.lock();
     let sequences: Vec<_> = heard.iter().map(|(attachment, _)| attachment.sequence).collect();
     assert_eq!(sequences, (1..=200).collect::<Vec<_>>());
     assert!(heard.iter().all(|(attachment, _)| attachment.gid == heard[0].0.gid && attachment.source_timestamp > 0));
