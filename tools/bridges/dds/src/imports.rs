@@ -14,7 +14,7 @@ use crate::exports::Exports;
 use crate::failover::Failover;
 use crate::keys;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::{self, Key, OVERLAP, SITE_BITS, site_key};
+use shoal_bridge_core::handover::{self, Key, OVERLAP, site_key};
 use shoal_bridge_core::member::{DDS_NODE, Site};
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;
@@ -92,7 +92,7 @@ pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
         .announcements
         .iter()
         .filter_map(|(id, announcement)| Some((*id, announcement.as_ref()?.nodes.iter().find_map(site)?)));
-    sites.map(|(id, site)| (id, site & SITE_BITS)).collect()
+    sites.collect()
 }
 
 /// The inputs of one decision.
@@ -115,7 +115,7 @@ impl Imports {
         let Inputs { options, site, graph, exports, before, .. } = *inputs;
         let bridges = bridges(graph);
         let mut imports = Self { bridges: bridges.clone(), ..Self::default() };
-        let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&(site & SITE_BITS));
+        let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&site);
         // Another bridge's nodes are never forwarded, so that no set of bridges can make a loop.
         let admit = |participant, namespace: &str, name: &str, duplicate| -> NodeVerdict {
             let (namespace, name) = (options.view.admit_node(namespace, name)?, name.to_owned());

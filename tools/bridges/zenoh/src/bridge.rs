@@ -27,7 +27,7 @@ use crate::routes::peer_rules::filters;
 use crate::routes::sites::Sites;
 use crate::routes::tokens;
 use shoal_bridge_core::files::left_behind;
-use shoal_bridge_core::handover::{BridgeKind, Handover, Key, SITE_BITS};
+use shoal_bridge_core::handover::{BridgeKind, Handover, Key};
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::losses;
@@ -372,7 +372,7 @@ impl Bridge {
             links: self.clocks.measure(&self.outbox.session, &self.outbox.links),
             troubles: losses::recent(now()),
             remotes: self.network.sites.names(),
-            lost_sites: self.network.sites.lost().map(|site| site & SITE_BITS).collect(),
+            lost_sites: self.network.sites.lost().collect(),
             remote_nodes: self.network.nodes.count(),
             ..Status::new(&self.options, &mut self.arrived, &mut self.senders.counters)
         };

@@ -38,9 +38,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The registry stores only these bits of a site.
-pub const SITE_BITS: Site = Site::MAX >> 2;
-
 /// After Zenoh has taken over a topic, DDS carries it for this long too. The other robot may notice the link later.
 pub const OVERLAP: Duration = Duration::from_secs(1);
 
@@ -56,7 +53,7 @@ pub type Key = u64;
 /// `node` is the full name of the node, and `name` that of the topic or service. Both are names in the domain. An empty
 /// name stands for any.
 pub fn key(site: Site, kind: Kind, node: &str, name: &str) -> Key {
-    xxh3_64(format!("{:x} {} {node} {name}", site & SITE_BITS, kind as u8).as_bytes())
+    xxh3_64(format!("{site:x} {} {node} {name}", kind as u8).as_bytes())
 }
 
 /// Stands for any node of a site.
@@ -149,7 +146,7 @@ impl Handover {
     /// them has not written its note yet, or the logs have no file.
     pub fn silent_sites(&self) -> Option<HashSet<Site>> {
         let notes: Vec<_> = self.notes_of_others().collect::<Option<_>>()?;
-        self.logs.is_some().then(|| notes.into_iter().flatten().map(|site| site & SITE_BITS).collect())
+        self.logs.is_some().then(|| notes.into_iter().flatten().collect())
     }
 
     /// Keeps the source timestamps of those messages of a publisher that the other bridge has not reached yet.

@@ -7,7 +7,6 @@
 
 use crate::format::frame::Site;
 use crate::format::token::NodeToken;
-use shoal_bridge_core::handover::SITE_BITS;
 use shoal_bridge_core::member::ZENOH_NODE;
 use shoal_bridge_core::time::least;
 use shoal_rmw::tools::remote_identity;
@@ -21,7 +20,6 @@ use xxhash_rust::xxh3::xxh3_64;
 fn identity(node: &NodeToken) -> u64 {
     let NodeToken { domain, session, id, enclave, namespace, name, site } = node;
     site.unwrap_or_else(|| xxh3_64(format!("{domain}/{session}/{id}/{enclave}/{namespace}/{name}").as_bytes()))
-        & SITE_BITS
 }
 
 /// The remote nodes that this bridge represents, and the remote nodes that other bridges represent.
@@ -60,8 +58,7 @@ impl Nodes {
 
     /// Whether another bridge represents the nodes of this site.
     pub(crate) fn is_site_elsewhere(&self, own_context: u64, site: Site) -> bool {
-        let identity = site & SITE_BITS;
-        self.others.get(&identity).is_some_and(|other| !self.own.contains(&identity) || *other < own_context)
+        self.others.get(&site).is_some_and(|other| !self.own.contains(&site) || *other < own_context)
     }
 
     /// Whether this bridge should leave a new node to another bridge for now.
