@@ -26,7 +26,6 @@
 #include <utility>
 
 #include "shoal.hpp"
-#include "shoal_message.hpp"
 #include "shoal_zero_copy.hpp"
 
 namespace shoal
@@ -117,40 +116,6 @@ ZeroCopyMessage<typename PublisherT::ROSMessageType> zero_copy_message(
 {
   const rmw_publisher_t * handle = rcl_publisher_get_rmw_handle(publisher->get_publisher_handle().get());
   return ZeroCopyMessage<typename PublisherT::ROSMessageType>({publisher, handle}, size);
-}
-
-/// A LentMessage for a publisher of rclcpp, which it keeps alive. New programs use zero_copy_message().
-template <typename MessageT, typename AllocatorT = std::allocator<void>>
-class InPlaceMessage : public LentMessage<MessageT>
-{
-public:
-  using Publisher = rclcpp::Publisher<MessageT, AllocatorT>;
-
-  /// See in_place_message().
-  InPlaceMessage(std::shared_ptr<Publisher> publisher, size_t size)
-  : LentMessage<MessageT>({publisher, rcl_publisher_get_rmw_handle(publisher->get_publisher_handle().get())}, size)
-  {
-  }
-};
-
-/// Returns a message whose array `data` has `size` elements in shared memory, for this publisher. New programs use
-/// zero_copy_message().
-template <typename MessageT, typename AllocatorT>
-InPlaceMessage<MessageT, AllocatorT> in_place_message(
-  std::shared_ptr<rclcpp::Publisher<MessageT, AllocatorT>> publisher, size_t size)
-{
-  return InPlaceMessage<MessageT, AllocatorT>(std::move(publisher), size);
-}
-
-/// The same for a publisher of a derived class, such as rclcpp_lifecycle::LifecyclePublisher.
-template <
-  typename MessageT, typename AllocatorT, template <typename, typename> class PublisherT,
-  typename =
-    std::enable_if_t<!std::is_same_v<PublisherT<MessageT, AllocatorT>, rclcpp::Publisher<MessageT, AllocatorT>>>>
-InPlaceMessage<MessageT, AllocatorT> in_place_message(
-  std::shared_ptr<PublisherT<MessageT, AllocatorT>> publisher, size_t size)
-{
-  return InPlaceMessage<MessageT, AllocatorT>(std::move(publisher), size);
 }
 
 }  // namespace shoal

@@ -1,10 +1,10 @@
-// What the programs that send zero-copy messages share.
+// A topic for the tests of zero-copy messages.
 #ifndef IN_PLACE_TOPIC_HPP_
 #define IN_PLACE_TOPIC_HPP_
 
 #include <memory>
 #include <rosidl_typesupport_cpp/message_type_support.hpp>
-#include <shoal_message.hpp>
+#include <shoal_zero_copy.hpp>
 #include <string>
 
 #include "shoal_test.h"
@@ -36,11 +36,7 @@ public:
 
   const rmw_publisher_t * publisher() const { return publisher_.get(); }
 
-  template <typename Class = shoal::LentMessage<Message>>
-  Class lend(size_t size) const
-  {
-    return Class(publisher_, size);
-  }
+  shoal::ZeroCopyMessage<Message> lend(size_t size) const { return shoal::ZeroCopyMessage<Message>(publisher_, size); }
 
   // Publishes a message, and returns what arrives.
   Message send(const Message & message) const
@@ -53,8 +49,7 @@ public:
   }
 
   // Whether the subscription reads the very memory that the user wrote. It then sees a change after the publish.
-  template <typename Class>
-  bool sends_zero_copy(Class & message) const
+  bool sends_zero_copy(shoal::ZeroCopyMessage<Message> & message) const
   {
     uint8_t * first = message.data();
     Message taken;

@@ -1,4 +1,5 @@
 // Changes a ZeroCopyMessage and an ordinary message in the same way, publishes both, and compares what arrives.
+#include <memory>
 #include <random>
 #include <shoal_zero_copy.hpp>
 #include <std_msgs/msg/u_int8_multi_array.hpp>
@@ -17,15 +18,14 @@ using Bytes = std::vector<uint8_t>;
 
 constexpr size_t kSize = 20000;
 
-// Each mistake compiles for a LentMessage, which shows that the expression itself is right.
+// Each mistake compiles for a pointer to an ordinary message, which shows that the expression itself is right.
 template <typename Mistake>
-constexpr bool only_compiles_for_the_older_class(Mistake)
+constexpr bool only_compiles_for_a_pointer(Mistake)
 {
-  return std::is_invocable_v<Mistake, shoal::LentMessage<Message> &> && !std::is_invocable_v<Mistake, ZeroCopy &>;
+  return std::is_invocable_v<Mistake, std::unique_ptr<Message> &> && !std::is_invocable_v<Mistake, ZeroCopy &>;
 }
 
-#define MISTAKE(expression) \
-  CHECK(only_compiles_for_the_older_class([](auto & message) -> decltype(void(expression)) {}))
+#define MISTAKE(expression) CHECK(only_compiles_for_a_pointer([](auto & message) -> decltype(void(expression)) {}))
 
 [[maybe_unused]] void fill(Message &)
 {
@@ -45,7 +45,7 @@ void the_vector_cannot_be_reached()
 class Game
 {
 public:
-  explicit Game(world_t & world) : own_(world, "/own"), other_(world, "/other"), message_(own_.lend<ZeroCopy>(0)) {}
+  explicit Game(world_t & world) : own_(world, "/own"), other_(world, "/other"), message_(own_.lend(0)) {}
 
   void play()
   {
@@ -114,7 +114,7 @@ private:
 
   void swap_and_move_back()
   {
-    ZeroCopy other = other_.lend<ZeroCopy>(kSize);
+    ZeroCopy other = other_.lend(kSize);
     std::swap(other, message_);
     message_ = std::move(other);
   }
@@ -134,10 +134,18 @@ private:
   Message plain_, held_, held_copy_;
 };
 
+void random_edits_arrive_as_those_of_an_ordinary_message(world_t & world)
+{
+  Game game(world);
+  for (size_t left = 4000; left > 0; --left) {
+    game.play();
+  }
+}
+
 void frames_are_not_copied_and_their_memory_is_used_again(const Topic & topic)
 {
   std::vector<const uint8_t *> places;
-  ZeroCopy message = topic.lend<ZeroCopy>(0);
+  ZeroCopy message = topic.lend(0);
   for (size_t frame = 0; frame < 50; ++frame) {
     message.next_frame(kSize);
     places.push_back(message.data());
@@ -148,10 +156,27 @@ void frames_are_not_copied_and_their_memory_is_used_again(const Topic & topic)
   CHECK(std::unique(places.begin(), places.end()) - places.begin() < 5);
 }
 
+ZeroCopy written(const Topic & topic, size_t size = kSize)
+{
+  ZeroCopy message = topic.lend(size);
+  std::fill_n(message.data(), size, 7);
+  return message;
+}
+
+void only_the_frame_whose_other_fields_have_grown_is_copied(const Topic & topic)
+{
+  ZeroCopy message = written(topic);
+  CHECK(topic.sends_zero_copy(message));
+  message.next_frame(kSize);
+  message->layout.dim.resize(200);
+  CHECK(!topic.sends_zero_copy(message));
+  message.next_frame(kSize);
+  CHECK(topic.sends_zero_copy(message));
+}
+
 void the_elements_stay_if_the_publisher_has_no_memory(const Topic & topic)
 {
-  ZeroCopy message = topic.lend<ZeroCopy>(kSize);
-  std::fill_n(message.data(), kSize, 7);
+  ZeroCopy message = written(topic);
   bool is_refused = false;
   try {
     message.resize(size_t{1} << 40);
@@ -161,6 +186,41 @@ void the_elements_stay_if_the_publisher_has_no_memory(const Topic & topic)
   CHECK(is_refused && topic.send(*message).data == Bytes(kSize, 7));
   message.next_frame(kSize);
   CHECK(topic.sends_zero_copy(message));
+}
+
+#if __has_include(<rosidl_buffer/buffer.hpp>)
+struct Device : rosidl::BufferImplBase<uint8_t>
+{
+  std::string get_backend_type() const override { return "device"; }
+  size_t size() const override { return 1; }
+  std::unique_ptr<BufferImplBase<uint8_t>> clone() const override { return std::make_unique<Device>(); }
+  std::unique_ptr<BufferImplBase<uint8_t>> to_cpu() const override { return nullptr; }
+};
+
+void a_buffer_of_a_device_is_not_lent_and_gets_a_copy(const Topic & topic)
+{
+  Message taken;
+  taken.data = rosidl::Buffer<uint8_t>(std::make_unique<Device>());
+  CHECK(shoal_publisher_lend_array(topic.publisher(), &taken, "data", kSize) == RMW_RET_UNSUPPORTED);
+  rmw_reset_error();
+  topic.send_into(*written(topic), taken);
+  size_t in_place = 1;
+  CHECK(shoal_message_arrays(&taken, nullptr, 0, &in_place) == RMW_RET_OK && in_place == 0);
+  CHECK(taken.data == Bytes(kSize, 7));
+}
+#endif
+
+void a_published_message_outlives_the_shutdown(world_t & world, const Topic & topic)
+{
+  // A shutdown frees the pages of large files only, and only while the domain has another context.
+  world_t other;
+  world_open(&other, "other");
+  const size_t size = 1 << 20;
+  ZeroCopy message = written(topic, size);
+  topic.send(*message);
+  CHECK(rmw_shutdown(&world.context) == RMW_RET_OK);
+  CHECK((*message).data == Bytes(size, 7) && message.iterator<First>("").at[size - 1] == 7);
+  world_close(&other);
 }
 
 }  // namespace
@@ -173,11 +233,13 @@ int main()
     the_vector_cannot_be_reached();
     const Topic topic(world, "/scenes");
     frames_are_not_copied_and_their_memory_is_used_again(topic);
+    only_the_frame_whose_other_fields_have_grown_is_copied(topic);
     the_elements_stay_if_the_publisher_has_no_memory(topic);
-    Game game(world);
-    for (size_t left = 4000; left > 0; --left) {
-      game.play();
-    }
+#if __has_include(<rosidl_buffer/buffer.hpp>)
+    a_buffer_of_a_device_is_not_lent_and_gets_a_copy(topic);
+#endif
+    random_edits_arrive_as_those_of_an_ordinary_message(world);
+    a_published_message_outlives_the_shutdown(world, topic);
   }
   world_close(&world);
   SAY("done");

@@ -68,26 +68,12 @@ fn messages_are_copied_when_too_many_are_held() {
     }
 }
 
-fn edits(source: &str, arguments: &[&str]) {
+#[test]
+fn a_zero_copy_message_has_one_array_that_behaves_like_that_of_an_ordinary_message() {
     // This includes the compiler, which takes long for templates under the address sanitizer.
     shoal_test_support::watchdog(600);
     let stage = Stage::new();
-    let mut program = stage.start(source, arguments);
+    let mut program = stage.start("shoal_in_place_one_array.cpp", &[]);
     program.expect("done");
     assert_eq!(program.end(), Some(0));
-}
-
-#[test]
-fn random_edits_of_a_lent_message_arrive_as_those_of_an_ordinary_one() {
-    edits("shoal_in_place_edits.cpp", &["random", "1", "4000"]);
-}
-
-#[test]
-fn a_lent_message_is_shortened_without_a_copy_and_refuses_changes_that_it_cannot_follow() {
-    edits("shoal_in_place_edits.cpp", &["scenes"]);
-}
-
-#[test]
-fn a_zero_copy_message_has_one_array_that_behaves_like_that_of_an_ordinary_message() {
-    edits("shoal_in_place_one_array.cpp", &[]);
 }

@@ -140,13 +140,21 @@ void a_callback_that_throws_keeps_no_message()
   }
 }
 
+Cloud xyz_layout()
+{
+  Cloud layout;
+  sensor_msgs::PointCloud2Modifier(layout).setPointCloud2FieldsByString(1, "xyz");
+  return layout;
+}
+
 void a_cloud_is_read_where_it_was_written_whatever_its_short_fields()
 {
   Scene scene;
   scene.subscribe();
-  auto sent = shoal::in_place_message<Cloud>(scene.publisher, kBytes);
-  sensor_msgs::PointCloud2Modifier(*sent.operator->()).setPointCloud2FieldsByString(1, "xyz");
+  auto sent = shoal::zero_copy_message(scene.publisher);
+  sent.assign(xyz_layout());
   for (const size_t length : {5, 9, 0, 900, 2, 33}) {
+    sent.next_frame(kBytes);
     sent->header.frame_id.assign(length, 'f');
     std::fill_n(sent.data(), sent.size(), length);
     *sent.iterator<sensor_msgs::PointCloud2Iterator<float>>("y") = 2.5;
@@ -156,16 +164,15 @@ void a_cloud_is_read_where_it_was_written_whatever_its_short_fields()
     scene.receive(scene.got.size() + 1);
     CHECK(*scene.got.back() == whole && whole.data.size() == kBytes);
     CHECK(!written.empty() && place_of(scene.got.back()->data.data()) == written);
-    sent.resize(kBytes);
   }
 }
 
-void an_array_that_grew_on_the_heap_is_copied()
+void an_assigned_message_may_be_longer_than_the_array()
 {
   Scene scene;
   scene.subscribe();
-  auto sent = shoal::in_place_message<Cloud>(scene.publisher, kBytes / 2);
-  *sent.operator->() = cloud(0);
+  auto sent = shoal::zero_copy_message(scene.publisher, kBytes / 2);
+  sent.assign(cloud(0));
   CHECK(sent.size() == kBytes && sent.data() == (*sent).data.data());
   scene.publisher->publish(*sent);
   scene.receive(1);
@@ -176,19 +183,15 @@ void a_filter_shortens_its_cloud_and_publishes_it_twice()
 {
   Scene scene;
   scene.subscribe();
-  auto sent = shoal::in_place_message<Cloud>(scene.publisher, 0);
-  sent->height = 1;
-  sent->width = 1000;
-  sensor_msgs::PointCloud2Modifier(*sent.operator->()).setPointCloud2FieldsByString(1, "xyz");
-  sent.resize(sent->row_step);
+  auto sent = shoal::zero_copy_message(scene.publisher);
+  sent.assign(xyz_layout());
+  sent.next_frame(1000 * sent->point_step);
   std::fill_n(sent.data(), sent.size(), 9);
   const std::string written = place_of(sent.data());
-  sensor_msgs::PointCloud2Modifier(*sent.operator->()).resize(500);
-  try {
-    *sent;
-  } catch (const std::logic_error &) {
-    sent.resize(sent->row_step);
-  }
+  sent->height = 1;
+  sent->width = 500;
+  sent->row_step = sent->width * sent->point_step;
+  sent.resize(sent->row_step);
   const Cloud & whole = *sent;
   scene.publisher->publish(whole);
   scene.publisher->publish(whole);
@@ -196,34 +199,6 @@ void a_filter_shortens_its_cloud_and_publishes_it_twice()
   CHECK(!written.empty() && place_of(scene.got[0]->data.data()) == written);
   CHECK(scene.got[0]->width == 500 && scene.got[0]->data == std::vector<uint8_t>(500 * 16, 9));
   CHECK(*scene.got[1] == *scene.got[0]);
-}
-
-void the_fields_are_an_ordinary_message_and_a_publish_takes_the_array_away()
-{
-  Scene scene;
-  scene.subscribe();
-  shoal::InPlaceMessage<Cloud> sent(scene.publisher, 0);
-  auto * fields = sent.operator->();
-  static_assert(std::is_same_v<decltype(fields), Cloud *>);
-  for (const size_t size : {kBytes, kBytes / 2}) {
-    if (!sent.data()) {
-      sent.resize(size);
-    }
-    CHECK(fields->data.empty() && sent.size() == size);
-    std::fill_n(sent.data(), size, 1);
-    scene.publisher->publish(*sent);
-    CHECK(sent.data() == nullptr && sent.size() == 0);
-  }
-  std::vector<uint8_t> own{1, 2, 3};
-  // From Lyrical on, `data` is a rosidl::Buffer, which converts to its vector.
-  std::vector<uint8_t> & vector = sent->data;
-  std::swap(vector, own);
-  vector.erase(vector.begin());
-  sent->data.push_back(4);
-  scene.publisher->publish(*sent);
-  scene.receive(3);
-  CHECK(own.empty() && scene.got[1]->data == std::vector<uint8_t>(kBytes / 2, 1));
-  CHECK(scene.got[2]->data == std::vector<uint8_t>({2, 3, 4}));
 }
 
 // rclcpp itself carries the messages between nodes that use its intra-process communication.
@@ -297,9 +272,8 @@ int main(int argc, char ** argv)
   RUN(a_callback_that_can_change_its_message_gets_a_copy);
   RUN(a_callback_that_throws_keeps_no_message);
   RUN(a_cloud_is_read_where_it_was_written_whatever_its_short_fields);
-  RUN(an_array_that_grew_on_the_heap_is_copied);
+  RUN(an_assigned_message_may_be_longer_than_the_array);
   RUN(a_filter_shortens_its_cloud_and_publishes_it_twice);
-  RUN(the_fields_are_an_ordinary_message_and_a_publish_takes_the_array_away);
   RUN(composed_nodes_get_each_message_once);
   RUN(a_kept_message_outlives_its_subscription_a_fork_and_the_shutdown);
   return passed ? 0 : 1;

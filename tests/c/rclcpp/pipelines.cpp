@@ -82,7 +82,6 @@ void a_lifecycle_publisher_sends_zero_copy_once_it_is_active()
   rclcpp_lifecycle::LifecycleNode lidar("lidar");
   const auto publisher = lidar.create_publisher<Cloud>("points", 10);
   const shoal::Subscriber<Cloud, rclcpp_lifecycle::LifecycleNode> filter(&lidar, "other");
-  CHECK(shoal::in_place_message<Cloud>(publisher, kBytes).size() == kBytes);
   auto sent = shoal::zero_copy_message(publisher, kBytes);
   std::fill_n(sent.data(), sent.size(), 1);
   const std::string written = place_of(sent.data());
