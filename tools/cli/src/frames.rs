@@ -12,7 +12,7 @@
 //! - `f`: the last frame after a failure: the reason, and then the warnings
 //!
 //! Output that ends without `c` or `f` means that the process was killed. The exit status cannot show that, because a
-//! program that ignores SIGCHLD gets no status. Version 1, which the released plugin asks for, has no last frame.
+//! program that ignores SIGCHLD gets no status.
 
 use crate::format::plain;
 use shoal_bags::Message;
@@ -25,7 +25,7 @@ static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Parses the version of the protocol that the client asks for.
 pub fn version(text: &str) -> std::result::Result<u8, &'static str> {
-    let version = text.parse().ok().filter(|version| (1..=2).contains(version));
+    let version = text.parse().ok().filter(|version| *version == 2);
     version.ok_or("the plugin and `shoal` are of different versions; install both from one package")
 }
 

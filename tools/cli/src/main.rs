@@ -93,8 +93,7 @@ enum Command {
 /// For `record` and `play`: explains after a while why the topics or nodes that the command waits for are missing. A
 /// program that runs the command gets no advice.
 fn explain_later(cli: &Cli, matches: &clap::ArgMatches) -> Option<waiting::DelayedExplanation> {
-    let is_for_a_program = frames::has_client() || matches!(&cli.command, Command::Record(it) if it.say_closed);
-    let awaited = waiting::Awaited::of_command(matches).filter(|_| !is_for_a_program)?;
+    let awaited = waiting::Awaited::of_command(matches).filter(|_| !frames::has_client())?;
     awaited.explain_later(cli.place.location().ok()?, cli.place.domain()).ok()
 }
 

@@ -44,9 +44,6 @@ pub struct Options {
     decode: bool,
     #[command(flatten)]
     contents: contents::Options,
-    /// For released clients: end with the standard input, which ends when the parent is killed
-    #[arg(long, hide = true)]
-    end_with_input: bool,
     /// Answer a program in frames of this version
     #[arg(long, hide = true, value_parser = frames::version)]
     frames: Option<u8>,
@@ -59,19 +56,13 @@ impl Options {
 }
 
 pub fn run(options: &Options) -> Result<(), Problem> {
-    if options.frames.is_some() || options.end_with_input {
+    if options.frames.is_some() {
         parent::drop_inherited_state()?;
     }
     let mut out = stdout().lock();
     let mut reader = Feed::open(&options.file)?;
     if options.frames.is_some() {
         return serve(&mut reader, options);
-    }
-    if options.end_with_input {
-        std::thread::Builder::new().name("input".into()).spawn(|| {
-            let _ = std::io::copy(&mut stdin(), &mut std::io::sink());
-            std::process::exit(1)
-        })?;
     }
     if options.timeout.is_some() && !reader.follows() {
         no_effect("--timeout", "only one MCAP file or bag is followed, and this input is read as it is now");

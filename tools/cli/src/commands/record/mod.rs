@@ -19,7 +19,7 @@ use shoal_client::ending_signals;
 use shoal_rmw::Outcome;
 use signal_hook::consts::{SIGURG, SIGUSR1, SIGUSR2};
 use signal_hook::iterator::Signals;
-use std::io::{Write, stderr, stdin, stdout};
+use std::io::{Write, stdin, stdout};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -28,7 +28,7 @@ use std::time::Duration;
 
 pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches) -> Result<(), Problem> {
     // A parent program reports each line that we print as a warning, so print no advice for it.
-    let is_for_a_program = options.frames.is_some() || options.say_closed;
+    let is_for_a_program = options.frames.is_some();
     if is_for_a_program {
         parent::drop_inherited_state()?;
     } else {
@@ -64,7 +64,6 @@ pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches
     }
     match report.end {
         End::Stopped if !report.is_complete => Err(Problem::NotAllRecorded),
-        End::Stopped if options.say_closed => Ok(writeln!(stderr(), "closed")?),
         End::Stopped => Ok(()),
         End::DiskFull(free) => Err(Problem::DiskFull { folder: report.folder, free }),
         End::Failed(error) => Err(error.into()),

@@ -100,9 +100,6 @@ pub struct Options {
     /// Answer a program in frames of this version
     #[arg(long, hide = true, value_parser = frames::version)]
     pub frames: Option<u8>,
-    /// For released clients: end a good recording with the line "closed" on the standard error
-    #[arg(long, hide = true)]
-    pub say_closed: bool,
     /// At the end, print a line of JSON with the totals and the losses
     #[arg(long, conflicts_with = "frames")]
     pub json: bool,

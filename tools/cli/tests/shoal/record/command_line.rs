@@ -28,6 +28,7 @@ fn a_wrong_command_line_gets_a_message_that_says_what_to_type() {
         (&["record", "-a", "--snapshot", "long"], "such as 0.5 or 300"),
         (&["record", "-a", "--min-free", "1X"], "such as 500M or 2G"),
         (&["record", "-a", "--buffer", ""], "such as 500M or 2G"),
+        (&["record", "-a", "--frames=1"], "install both from one package"),
         (&["record", "-a", "--frames=3"], "install both from one package"),
         (&["play", "full", "--start-offset", "late"], "such as 0.5 or 300"),
         (&["play"], "<BAG>"),

@@ -206,7 +206,8 @@ fn a_file_that_is_named_twice_is_played_once() {
 fn the_follower_of_a_program_keeps_the_descriptor_that_it_is_to_read() {
     let robot = Robot::new();
     written::file(&robot.folder.join("x.mcap"), Mode::Plain, &five("/a"));
-    let shoal = robot.shoal(&["tail", "--end-with-input", "/dev/fd/9"]);
-    let mut parent = through(&["sh", "-c", "exec \"$0\" \"$@\" 9<x.mcap"], &shoal);
-    Process::start(parent.stdin(Stdio::piped()).stdout(Stdio::piped())).line_with("/a");
+    let shoal = robot.shoal(&["tail", "--frames=2", "/dev/fd/9"]);
+    let parent = through(&["sh", "-c", "echo next | \"$0\" \"$@\" 9<x.mcap"], &shoal).output().expect("it runs");
+    let frames = String::from_utf8_lossy(&parent.stdout);
+    assert!(parent.status.success() && frames.matches("/a\0").count() == 5, "{parent:?}");
 }

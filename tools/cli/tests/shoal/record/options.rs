@@ -6,7 +6,8 @@ use super::written::{self, Mode, five};
 use nix::sys::signal::Signal;
 use shoal_rmw::tools::Start;
 use shoal_rmw::{Durability, EventKind, Kind, Publisher, Qos, Status, Subscription, SubscriptionOptions, graph};
-use shoal_test_support::through;
+use shoal_test_support::{Process, through, until};
+use std::process::Stdio;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -268,13 +269,17 @@ fn the_clock_can_follow_the_messages_of_some_topics() {
 #[test]
 fn the_recorder_of_a_program_keeps_neither_its_blocked_signals_nor_its_descriptors() {
     let robot = Robot::new();
-    let shoal = robot.shoal(&["record", "-a", "--commands", "--say-closed"]);
+    let shoal = robot.shoal(&["record", "--frames=2", "-a", "--commands"]);
     let parent = ["sh", "-c", "exec env --block-signal=TERM \"$0\" \"$@\" 9>device"];
-    let mut recorder = Commanded::start(through(&parent, &shoal));
-    let open = std::fs::read_dir(format!("/proc/{}/fd", recorder.0.id())).expect("it runs").flatten();
+    let answers = robot.folder.join("answers");
+    let output = std::fs::File::create(&answers).expect("a file");
+    let mut recorder = Process::start(through(&parent, &shoal).stdin(Stdio::piped()).stdout(output));
+    recorder.tell("join");
+    until("the answer", || std::fs::read(&answers).is_ok_and(|frames| frames.ends_with(b"ready")));
+    let open = std::fs::read_dir(format!("/proc/{}/fd", recorder.id())).expect("it runs").flatten();
     assert!(!open.filter_map(|entry| entry.path().read_link().ok()).any(|file| file.ends_with("device")));
-    recorder.0.signal(Signal::SIGTERM as i32);
-    assert!(recorder.0.wait().success());
+    recorder.signal(Signal::SIGTERM as i32);
+    assert!(recorder.wait().success());
 }
 
 #[test]
