@@ -31,9 +31,9 @@ fn shoal_hpp_is_cpp17_without_warnings() {
 }
 
 #[test]
-fn released_programs_find_what_they_use_in_the_headers() {
-    compiles(Language::C, "shoal.h", include_str!("released.c"));
-    compiles(Language::Cpp, "shoal.hpp", include_str!("released.cpp"));
+fn the_headers_have_the_documented_api() {
+    compiles(Language::C, "shoal.h", include_str!("documented.c"));
+    compiles(Language::Cpp, "shoal.hpp", include_str!("documented.cpp"));
 }
 
 #[test]

@@ -3,12 +3,12 @@
 mod agreeing;
 mod apart;
 mod contents;
+mod documented;
 mod dying;
 mod peer;
 mod plan;
 mod reading;
 mod record;
-mod released;
 mod slow;
 mod terminal;
 mod typed;

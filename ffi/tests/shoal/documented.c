@@ -1,5 +1,5 @@
-// What released programs use of shoal.h. They were compiled against an earlier header, and run with today's plugin. So
-// the compiler compares each line here with the header. Add what a release adds; change nothing else.
+// The documented API of shoal.h. Compiled programs depend on its values and layouts, so the compiler compares each line
+// here with the header. Add a line for each new name.
 
 #define FIELD(type, field, type_of_field, offset)                                   \
   _Static_assert(offsetof(type, field) == (offset), #type "." #field " has moved"); \

@@ -1,5 +1,5 @@
-// What released programs use of shoal.hpp. Each line compiles as long as the function can be called as it was. Add what a
-// release adds; change nothing else.
+// The documented API of shoal.hpp. Each line compiles as long as the function can be called in this way. Add a line for
+// each new name.
 #include <type_traits>
 
 using std::chrono::nanoseconds;

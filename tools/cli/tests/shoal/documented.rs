@@ -1,5 +1,4 @@
-//! What scripts use of released versions of `shoal`: options, and keys in JSON. Add what a release adds; change nothing
-//! else.
+//! What scripts may use of `shoal`: the documented options, and keys in JSON. Add an entry for each new one.
 
 use crate::peer::{Peer, Root};
 use serde_json::Value;
@@ -42,7 +41,7 @@ const TOP: &[&str] = &["top", "--once", "--json", "--interval", "0.01"];
 const DOCTOR: &[&str] = &["doctor", "--json"];
 
 #[test]
-fn released_scripts_find_their_options_and_keys() {
+fn scripts_find_the_documented_options_and_keys() {
     let root = Root::new();
     let _peer = Peer::start(&root, "talker");
     let dir = root.path().to_str().expect("UTF-8");
