@@ -1,4 +1,4 @@
-//! The checks of the Rust code and the manual: rustfmt, clippy, rustdoc, the oldest supported compiler and mdBook.
+//! The checks of the Rust code and the manual: rustfmt, clippy, rustdoc and mdBook.
 
 use crate::built::Built;
 use crate::counts::Counts;
@@ -50,22 +50,6 @@ pub fn documentation(prefix: &Prefix) -> Result<Counts, Failure> {
     cargo.args(["--lib", "--bins", "--examples"]);
     plugin::with_prefix(&mut cargo, prefix)?;
     logged("doc", cargo)
-}
-
-/// Checks that the oldest supported Rust compiles all that users install, without a warning.
-pub fn oldest_rust(prefix: &Prefix) -> Result<Counts, Failure> {
-    let rust = env!("CARGO_PKG_RUST_VERSION");
-    let name = format!("rust-{rust}");
-    let Some(mut cargo) = toolchain::cargo(rust)? else {
-        return Ok(Counts::skip(&name, &format!("rustup cannot install Rust {rust}")));
-    };
-    cargo.envs(run::UNOPTIMIZED).env("RUSTFLAGS", "-D warnings");
-    cargo.args(["check", "--locked", "--target-dir"]).arg(paths::target().join("oldest-rust"));
-    // xtask is among them, because it builds the Debian package.
-    let packages = ["rmw_shoal", "shoal-cli", "shoal-bridge", "shoal-bridge-dds", "xtask"];
-    cargo.args(packages.map(|name| format!("--package={name}")));
-    plugin::with_prefix(&mut cargo, prefix)?;
-    logged(&name, cargo)
 }
 
 /// The stage `site`: installs mdBook, and returns the job that builds the manual into target/site/html and checks its

@@ -49,7 +49,6 @@ pub const MUJOCO: Need = download("MuJoCo from PyPI, into target/mujoco", 100);
 pub const LINTERS: Need = download("ruff, mypy and clang-format from PyPI, into target/lint", 200);
 pub const MDBOOK: Need = download("mdBook from conda-forge or crates.io, into target/site", 100);
 pub const KILTED: Need = download("ROS 2 Kilted from PyPI, into target/ros", 1200);
-pub const OLDEST_RUST: Need = download("the oldest supported Rust, with rustup or from conda-forge", 2000);
 pub const LINTERS_RUST: Need = download("the Rust of xtask/pins/rust-version, with rustup or from conda-forge", 1200);
 pub const DEBIAN: Need = Need {
     packages: &["debootstrap", "debian-archive-keyring"],

@@ -82,9 +82,6 @@ pub fn cargo() -> Command {
     cargo_at(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }
 
-/// The variables for the fastest build of the profile `dev`.
-pub const UNOPTIMIZED: [(&str, &str); 2] = [("CARGO_PROFILE_DEV_OPT_LEVEL", "0"), ("CARGO_PROFILE_DEV_DEBUG", "0")];
-
 /// Like [`cargo`], with this program.
 pub fn cargo_at(program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut c = Command::new(program);

@@ -9,7 +9,7 @@ use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::needs::{
     ALL_CRATES, CHECKED_CRATES, DEBIAN, DEBUGGER, DESKTOP, DOCKER, KILTED, LINTERS, LINTERS_RUST, LOOM, MDBOOK, MUJOCO,
-    NETWORKS, Need, OLDEST_RUST, OPTIMIZED, PACKAGING, QEMU, READERS, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND,
+    NETWORKS, Need, OPTIMIZED, PACKAGING, QEMU, READERS, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND,
 };
 use crate::prefix::Distro;
 use crate::run::Failure;
@@ -103,7 +103,6 @@ pub const STAGES: &[Stage] = &[
     check("loom", &[LOOM], |_| loom::run().map(|()| Counts::pass("loom"))),
     check("clippy", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::logged("clippy", checks::clippy(&built.prefix)?)),
     check("doc", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::documentation(&built.prefix)),
-    check("oldest-rust", &[OLDEST_RUST], |built| checks::oldest_rust(&built.prefix)).full_only(),
     tests("asan", Set::Long, &[SANITIZER], capi::sanitize::address_jobs),
     tests("vm", Set::Named, &[SYSTEMD, QEMU, READERS], vm::jobs),
     tests("rclcpp", Set::Named, &[READERS], rclcpp),

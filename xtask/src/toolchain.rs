@@ -8,12 +8,10 @@ use crate::{machine, python, requirements};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The command for the cargo of this version, with clippy and rustfmt. `None` if the machine cannot install it. A
-/// version such as `1.100` stands for any of its patch releases.
+/// The command for the cargo of this version, with clippy and rustfmt. `None` if the machine cannot install it.
 pub fn cargo(version: &str) -> Result<Option<Command>, Failure> {
     let has_version = |mut cargo: Command| {
-        let starts = [format!("cargo {version} "), format!("cargo {version}.")];
-        run::output(cargo.arg("--version")).is_some_and(|text| starts.iter().any(|start| text.starts_with(start)))
+        run::output(cargo.arg("--version")).is_some_and(|text| text.starts_with(&format!("cargo {version} ")))
     };
     if has_version(run::cargo()) {
         return Ok(Some(run::cargo()));
