@@ -160,8 +160,7 @@ fn generate(headers: &[PathBuf], out: &Path) -> Result<String, String> {
         .blocklist_var("rmw_qos_profile_.*")
         // `src/sys` maps `ShoalSpan` to the type `Span` of `shoal_rmw`, so bindgen must not define it.
         .blocklist_type("ShoalSpan")
-        .parse_callbacks(Box::new(ReturnCodes))
-        .rust_target(bindgen::RustTarget::stable(85, 0).map_err(|e| e.to_string())?);
+        .parse_callbacks(Box::new(ReturnCodes));
     for family in ["rmw", "rcutils", "rosidl", "shoal", "RMW", "RCUTILS", "ROSIDL", "SHOAL"] {
         let pattern = format!("{family}_.*");
         builder = builder.allowlist_function(&pattern).allowlist_type(&pattern).allowlist_var(&pattern);

@@ -214,7 +214,15 @@ fn main() -> std::process::ExitCode {
 }
 
 fn dispatch(task: Task) -> Result<(), Failure> {
+    paths::refuse_moved_clone()?;
     shoal_test_support::slowdown().map_err(Failure::Advice)?;
+    // A new user starts with these tasks, and learns all that is missing before the long build.
+    match task {
+        Task::Ros { .. } | Task::Env { .. } | Task::Build { .. } => requirements::ensure("xtask")?,
+        Task::Demo { .. } => requirements::ensure("demo")?,
+        Task::Test(_) => requirements::ensure("test")?,
+        _ => {}
+    }
     match task {
         Task::Ros { distro } => set_up(distro),
         Task::Env { distro } => env::print(distro),

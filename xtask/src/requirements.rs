@@ -5,8 +5,9 @@ use crate::run::{self, Failure};
 use std::process::Command;
 
 fn script() -> Command {
-    let mut script = Command::new(paths::workspace().join("packaging/check"));
-    script.env_remove("LD_PRELOAD");
+    // A copy of the clone may have lost the right to execute the script.
+    let mut script = Command::new("/bin/sh");
+    script.arg(paths::workspace().join("packaging/check")).env_remove("LD_PRELOAD");
     script
 }
 
@@ -108,6 +109,17 @@ mod tests {
         let checked = check("wheel", &["cc", "c++", "cargo"], &[]);
         // The machine may have a cargo in /usr/lib.
         assert!(!checked.status.success() || checked.stdout.starts_with(b"/usr/lib/rust-"), "{checked:?}");
+    }
+
+    #[test]
+    fn an_old_cargo_is_named_with_the_way_to_a_new_one() {
+        let old = paths::workspace().join("tests/packages/old_cargo").display().to_string();
+        let checked = check("xtask", &["cc", "c++"], &[("CARGO", &old)]);
+        let message = String::from_utf8_lossy(&checked.stderr);
+        let problem = format!("cargo {} or newer ({old} is 1.99.0)", env!("CARGO_PKG_RUST_VERSION"));
+        // The machine may have a cargo in /usr/lib.
+        let has_new_one = check("bridge", &["cc", "c++"], &[]).status.success();
+        assert!(has_new_one || (message.contains(&problem) && message.contains("rustup update stable")), "{message}");
     }
 
     #[test]
