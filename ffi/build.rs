@@ -77,7 +77,12 @@ const NOT_EVERYWHERE: &[&str] = &[
     "is_rosidl_buffer_",
     "rmw_get_clients_info_by_service",
     BACKENDS,
+    // After Lyrical.
+    CONST_RESPONSE,
 ];
+
+/// Stands for the declaration of `rmw_send_response` in which the response is const.
+const CONST_RESPONSE: &str = "const_ros_response";
 
 /// `backends.h` declares this name if ROS has the registry of buffer back ends.
 const BACKENDS: &str = "shoal_ros_backends";
@@ -142,7 +147,11 @@ fn name_distribution(prefixes: &[PathBuf]) -> Result<(), String> {
 fn emit_cfgs(bindings: &str) {
     let values = NOT_EVERYWHERE.iter().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(", ");
     println!("cargo::rustc-check-cfg=cfg(ros_has, values({values}))");
-    let declared: HashSet<&str> = bindings.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    let mut declared: HashSet<&str> = bindings.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    // The blanks depend on whether bindgen has found rustfmt.
+    if bindings.replace(char::is_whitespace, "").contains("ros_response:*const") {
+        declared.insert(CONST_RESPONSE);
+    }
     for name in NOT_EVERYWHERE.iter().filter(|name| declared.contains(*name)) {
         println!("cargo::rustc-cfg=ros_has=\"{name}\"");
     }

@@ -21,7 +21,7 @@ pub(crate) mod missing;
 #[allow(dead_code)]
 mod release;
 
-use std::ffi::c_char;
+use std::ffi::{c_char, c_void};
 
 use shoal_rmw::Gid;
 
@@ -59,6 +59,13 @@ pub fn request_id(Gid(client): Gid, sequence_number: i64) -> sys::rmw_request_id
 pub fn client_of(request: &sys::rmw_request_id_t) -> Gid {
     Gid(request.writer_guid.map(|byte| byte.to_ne_bytes()[0]))
 }
+
+/// The message that `rmw_send_response` takes.
+#[cfg(ros_has = "const_ros_response")]
+pub type ResponsePointer = *const c_void;
+/// The message that `rmw_send_response` takes. It is not const up to Lyrical, although the function only reads it.
+#[cfg(not(ros_has = "const_ros_response"))]
+pub type ResponsePointer = *mut c_void;
 
 /// The liveliness policy MANUAL_BY_NODE. Where ROS has removed it, the plugin treats and reports such a publisher as
 /// MANUAL_BY_TOPIC.

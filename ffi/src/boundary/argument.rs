@@ -142,6 +142,12 @@ impl<T> Clone for InOut<'_, T> {
 
 impl<T> Copy for InOut<'_, T> {}
 
+impl<'call, T> From<InOut<'call, T>> for In<'call, T> {
+    fn from(argument: InOut<'call, T>) -> Self {
+        argument.shared()
+    }
+}
+
 impl<'call, T> InOut<'call, T> {
     /// The same argument, read only.
     pub fn shared(&self) -> In<'call, T> {

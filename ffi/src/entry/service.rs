@@ -6,7 +6,7 @@ use shoal_rmw::{Service, ServiceInfo};
 
 use super::endpoints;
 use crate::boundary::{Failure, In, InOut, exports};
-use crate::distribution::{client_of, request_id};
+use crate::distribution::{ResponsePointer, client_of, request_id};
 use crate::handle::ServiceData;
 use crate::message::{Target, Typed};
 use crate::programs::rclcpp::Grace;
@@ -34,7 +34,7 @@ exports! {
     fn rmw_send_response(
         service: *const sys::rmw_service_t,
         request_header: *mut sys::rmw_request_id_t,
-        ros_response: *mut c_void,
+        ros_response: ResponsePointer,
     ) -> sys::rmw_ret_t = send_response;
     /// The QoS profile with which requests are received.
     fn rmw_service_request_subscription_get_actual_qos(
@@ -106,15 +106,16 @@ fn take_request(
     Ok(())
 }
 
-fn send_response(
+fn send_response<'call>(
     service: In<sys::rmw_service_t>,
     header: InOut<sys::rmw_request_id_t>,
-    response: InOut<c_void>,
+    response: impl Into<In<'call, c_void>>,
 ) -> Result<(), Failure> {
+    let response = response.into();
     let data = service.handle()?;
     let request = header.read()?;
-    let traced = |stamp| trace::send_response(service, response.shared(), &request, stamp);
-    let message = Traced(Typed::new(&data.types.response.plan, response.shared())?, traced);
+    let traced = |stamp| trace::send_response(service, response, &request, stamp);
+    let message = Traced(Typed::new(&data.types.response.plan, response)?, traced);
     Ok(data.service.get()?.respond(client_of(&request), request.sequence_number, &message)?)
 }
 
