@@ -6,8 +6,9 @@ use crate::run::Failure;
 use crate::rust_tests::{self, TestProgram};
 use crate::test_build::Packages;
 use crate::{interrupt, paths, plugin, toolchain};
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 
 /// How much of each stage runs.
 #[derive(Copy, Clone, PartialEq, Debug)]

@@ -1,8 +1,8 @@
 //! Ctrl-C and SIGTERM during work that has to clean up.
 
 use crate::run::Failure;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// The status with which shells report a program that Ctrl-C has ended.
 const INTERRUPTED: i32 = 130;
@@ -37,7 +37,7 @@ pub fn defer<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure>
 
 /// Waits for `turn` and runs `work`, unless a signal has arrived by then.
 pub fn with_lock<T>(turn: &Mutex<()>, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
-    let _turn = turn.lock().unwrap_or_else(PoisonError::into_inner);
+    let _turn = turn.lock();
     if is_pending() {
         return Err(Failure::Interrupted);
     }
@@ -46,7 +46,7 @@ pub fn with_lock<T>(turn: &Mutex<()>, work: impl FnOnce() -> Result<T, Failure>)
 
 /// Adds `change` to the number of running calls. Exits if a signal has arrived and no call is left.
 fn count_work(change: isize) {
-    let mut working = WORKING.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut working = WORKING.lock();
     *working = working.saturating_add_signed(change);
     if *working == 0 && is_pending() {
         std::process::exit(INTERRUPTED);

@@ -6,8 +6,9 @@ use crate::counts::Counts;
 use crate::interrupt;
 use crate::progress::{self, Step};
 use crate::run::Failure;
+use parking_lot::Mutex;
 use std::num::NonZeroUsize;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
@@ -94,7 +95,7 @@ struct EndedJobs {
 
 impl StageProgress {
     fn add(&self, result: &Result<Counts, Failure>) {
-        let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ended = self.ended.lock();
         ended.jobs += 1;
         ended.passed += result.as_ref().map_or(0, |counts| counts.passed);
         ended.failed += result.as_ref().map_or(1, |counts| counts.failed);

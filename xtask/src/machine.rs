@@ -1,8 +1,8 @@
 //! Checks which programs the machine has. As root, installs missing ones with apt.
 
 use crate::run::{self, Failure};
+use parking_lot::Mutex;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 
 /// Held while apt runs, because only one apt can run at a time.
 static APT: Mutex<()> = Mutex::new(());
@@ -25,7 +25,7 @@ pub fn can_install() -> bool {
 
 /// Installs Debian packages. Updates the package lists only if the first attempt fails.
 pub fn install(packages: &[&str]) -> Result<(), Failure> {
-    let _apt = APT.lock().unwrap_or_else(PoisonError::into_inner);
+    let _apt = APT.lock();
     eprintln!("xtask: apt-get install {}", packages.join(" "));
     if run::run(apt().args(["install", "-y", "--no-install-recommends"]).args(packages)).is_ok() {
         return Ok(());

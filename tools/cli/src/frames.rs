@@ -15,9 +15,9 @@
 //! program that ignores SIGCHLD gets no status.
 
 use crate::format::plain;
+use parking_lot::Mutex;
 use shoal_bags::Message;
 use std::io::{Result, Write, stderr, stdout};
-use std::sync::{Mutex, PoisonError};
 
 /// The warnings for the last frame. They are not sent at once, because the client reads only while it waits for an
 /// answer, and a full pipe would block the recorder.
@@ -37,7 +37,7 @@ pub fn has_client() -> bool {
 /// Prints a line on the standard error, or keeps the line for the client's last frame. A closed terminal is ignored.
 pub fn warn(text: &str) {
     if has_client() {
-        WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).push(plain(text).into_owned());
+        WARNINGS.lock().push(plain(text).into_owned());
     } else {
         let _ = writeln!(stderr(), "{}", plain(text));
     }
@@ -47,7 +47,7 @@ pub fn warn(text: &str) {
 pub fn finish(result: std::result::Result<(), String>) {
     let kind = if result.is_ok() { b'c' } else { b'f' };
     let mut lines = Vec::from_iter(result.err());
-    lines.append(&mut WARNINGS.lock().unwrap_or_else(PoisonError::into_inner));
+    lines.append(&mut WARNINGS.lock());
     let text = lines.join("\n");
     let mut out = stdout().lock();
     let _ = frame(&mut out, kind, &[text.as_bytes()]).and_then(|()| out.flush());

@@ -4,11 +4,11 @@
 use crate::format::plain;
 use crate::problem::Problem;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use parking_lot::Mutex;
 use shoal_bags::Storage;
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 /// The warnings that [`no_effect`] has printed.
 static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -85,12 +85,12 @@ impl<T: CompatTable> clap::Args for CompatArgs<T> {
 pub fn no_effect(option: &str, why: &str) {
     let text = format!("{option} has no effect: {why}");
     crate::frames::warn(&text);
-    WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).push(text);
+    WARNINGS.lock().push(text);
 }
 
 /// The warnings of [`no_effect`] so far, for a summary in JSON.
 pub fn option_warnings() -> Vec<String> {
-    WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    WARNINGS.lock().clone()
 }
 
 /// `--log-level` of rosbag2.

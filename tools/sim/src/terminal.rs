@@ -1,8 +1,8 @@
 //! Messages and progress on the standard error.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::fmt::Display;
 use std::io::{IsTerminal, Write, stderr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// What the last line of the terminal holds.
@@ -17,7 +17,7 @@ enum LastLine {
 static LAST_LINE: Mutex<LastLine> = Mutex::new(LastLine::Nothing);
 
 fn without_progress() -> MutexGuard<'static, LastLine> {
-    let mut line = LAST_LINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut line = LAST_LINE.lock();
     if *line == LastLine::Progress {
         let _ = stderr().write_all(b"\r\x1b[K");
         *line = LastLine::Nothing;

@@ -7,9 +7,9 @@ use crate::paths::children;
 use crate::prefix::{Prefix, layout};
 use crate::progress::Step;
 use crate::run::{self, Failure, at};
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 /// The message packages that the programs use.
@@ -35,7 +35,7 @@ pub struct Program {
 pub fn both(prefix: &Prefix, lib: &Path) -> Result<[Program; 2], Failure> {
     // Several stages ask at the same time.
     static COMPILING: Mutex<()> = Mutex::new(());
-    let _compiling = COMPILING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _compiling = COMPILING.lock();
     let folder = paths::target().join("capi").join(prefix.distro.name());
     at(&folder, std::fs::create_dir_all(&folder))?;
     let counted = folder.join("counted.h");

@@ -5,9 +5,10 @@
 
 use crate::file::sender::Sender;
 use crate::read::topics::Topic;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 /// The most bytes in the prefetch queue. A single larger message is still accepted when the queue is empty.
@@ -128,7 +129,8 @@ impl Control {
     /// messages were played during pauses so far.
     pub(super) fn confirm(&self) -> (PlayRequests, u64) {
         let is_pending = |state: &mut State| !state.is_over && (state.is_new || state.requests.steps > 0);
-        let state = self.0.applied.wait_while(self.state(), is_pending).unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state();
+        self.0.applied.wait_while(&mut state, is_pending);
         (state.requests, state.stepped)
     }
 
@@ -146,8 +148,8 @@ impl Control {
 
     /// Waits until the user seeks. `None`: the player has ended.
     pub(super) fn next_seek(&self) -> Option<u64> {
-        let state = self.0.room.wait_while(self.state(), |state| !state.is_over && state.seek.is_none());
-        let mut state = state.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state();
+        self.0.room.wait_while(&mut state, |state| !state.is_over && state.seek.is_none());
         let time = state.seek.take()?;
         (!state.is_over).then_some(time)
     }
@@ -157,7 +159,7 @@ impl Control {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// The current requests. Calling this tells `confirm` that the player has seen them.
@@ -188,8 +190,8 @@ impl Control {
             let has_room = state.items.len() < state.capacity && state.bytes + size <= MAX_PREFETCH_BYTES;
             !is_cancelled(state) && !state.items.is_empty() && !has_room
         };
-        let state = self.0.room.wait_while(self.state(), is_full);
-        let mut state = state.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state();
+        self.0.room.wait_while(&mut state, is_full);
         if is_cancelled(&state) {
             return false;
         }
@@ -215,14 +217,12 @@ impl Control {
 
     /// Waits until a request arrives or `until` has passed. With `for_item`, a queued item ends the wait, too.
     pub(super) fn wait(&self, until: Option<Instant>, for_item: bool) {
-        let mut state = self.state();
-        while !(state.is_new || (for_item && !state.items.is_empty())) {
-            let changed = &self.0.changed;
-            state = match until.map(|until| until.saturating_duration_since(Instant::now())) {
-                Some(left) if left.is_zero() => return,
-                Some(left) => changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0,
-                None => changed.wait(state).unwrap_or_else(PoisonError::into_inner),
-            };
+        let is_idle = |state: &mut State| !(state.is_new || (for_item && !state.items.is_empty()));
+        match until {
+            Some(until) => {
+                self.0.changed.wait_while_until(&mut self.state(), is_idle, until);
+            }
+            None => self.0.changed.wait_while(&mut self.state(), is_idle),
         }
     }
 

@@ -11,14 +11,15 @@ use crate::file::fs::beside;
 use crate::file::index::Index;
 use crate::file::packed::FileCompression;
 use mcap::records::{MessageHeader, Record};
+use parking_lot::{Mutex, MutexGuard};
 use rusqlite::{Connection, OpenFlags, Row};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The query thread collects messages until they have this many bytes, and then sends them as one batch.
 const BATCH_BYTES: usize = 1 << 20;
@@ -74,7 +75,7 @@ impl Database {
     }
 
     fn connection(&self) -> MutexGuard<'_, Connection> {
-        self.connection.lock().unwrap_or_else(PoisonError::into_inner)
+        self.connection.lock()
     }
 
     /// The MCAP schema and channel records that describe the database's topics.

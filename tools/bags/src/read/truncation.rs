@@ -4,12 +4,12 @@ use super::numbered::{PACKED_ENDINGS, State, state_of};
 use crate::file::format::Storage;
 use crate::file::fs::beside;
 use crate::file::packed::{FileCompression, unpacked};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 /// Files are compared in blocks of this many bytes.
@@ -46,7 +46,7 @@ fn is_original(packed: &Path, copy: &Path) -> bool {
         Some((found.dev(), found.ino(), found.len(), found.modified().ok()?))
     };
     let (Some(of_packed), Some(of_copy)) = (version(packed), version(copy)) else { return false };
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut known = KNOWN.lock();
     *known.entry([of_packed, of_copy]).or_insert_with(|| bytes_after_copy(packed, copy).is_some_and(|rest| rest > 0))
 }
 

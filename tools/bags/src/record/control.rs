@@ -7,9 +7,10 @@ use super::losses::Losses;
 use crate::error::{Error, Result};
 use crate::services::interfaces::{Fields, Value};
 use crate::services::server::Call;
+use parking_lot::{Condvar, Mutex};
 use shoal_rmw::{GuardCondition, Outcome, is_interrupted};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How often a waiting flush checks whether the process was interrupted.
@@ -85,7 +86,7 @@ impl Control {
     }
 
     fn is_paused(&self) -> bool {
-        self.0.requests.lock().unwrap_or_else(PoisonError::into_inner).paused
+        self.0.requests.lock().paused
     }
 
     /// Writes a snapshot, or saves the black box. A recorder with neither a snapshot buffer nor a black box only warns.
@@ -100,12 +101,12 @@ impl Control {
     pub fn confirmed_snapshot(&self) -> Result<()> {
         self.snapshot();
         self.confirm()?;
-        let failure = self.0.save_failure.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let failure = self.0.save_failure.lock().clone();
         failure.map_or(Ok(()), |reason| Err(Error::NotSaved(reason)))
     }
 
     pub(super) fn set_save_failure(&self, failure: Option<Error>) {
-        *self.0.save_failure.lock().unwrap_or_else(PoisonError::into_inner) = failure.map(|error| error.to_string());
+        *self.0.save_failure.lock() = failure.map(|error| error.to_string());
     }
 
     /// Saves the black box as after the death of a node. Other recorders ignore this.
@@ -152,11 +153,11 @@ impl Control {
 
     /// What the bag lacks, at least up to the last flush or confirmation.
     pub fn losses(&self) -> Losses {
-        self.0.losses.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.losses.lock().clone()
     }
 
     pub(super) fn set_losses(&self, losses: Losses) {
-        *self.0.losses.lock().unwrap_or_else(PoisonError::into_inner) = losses;
+        *self.0.losses.lock() = losses;
     }
 
     fn add_waiter(&self, kind: fn(&mut Waiters) -> &mut Vec<Answer>) -> Receiver<Result<()>> {
@@ -164,7 +165,7 @@ impl Control {
         self.request(|requests| {
             // If the recording has ended, `answer` is dropped, and the waiting thread sees a disconnected channel.
             if !requests.is_over {
-                kind(&mut self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner)).push(answer);
+                kind(&mut self.0.waiters.lock()).push(answer);
             }
         });
         answers
@@ -177,7 +178,7 @@ impl Control {
     }
 
     fn request(&self, change: impl FnOnce(&mut Requests)) {
-        let mut requests = self.0.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut requests = self.0.requests.lock();
         change(&mut requests);
         requests.is_new = true;
         drop(requests);
@@ -188,17 +189,16 @@ impl Control {
     /// Takes the pending requests and the waiting threads, and clears the one-time requests. One lock covers both, so a
     /// `confirm` is never answered before an earlier request is handled.
     pub(super) fn take(&self) -> (Requests, Waiters) {
-        let mut requests = self.0.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut requests = self.0.requests.lock();
         let taken = *requests;
         *requests = Requests { snapshot: false, split: false, node_failed: false, is_new: false, ..taken };
-        (taken, std::mem::take(&mut *self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner)))
+        (taken, std::mem::take(&mut *self.0.waiters.lock()))
     }
 
     /// Sleeps until a request arrives, at most for `time`.
     pub(super) fn pause_for(&self, time: Duration) {
-        let requests = self.0.requests.lock().unwrap_or_else(PoisonError::into_inner);
         // The caller checks the requests in any case, so the reason for waking does not matter.
-        drop(self.0.changed.wait_timeout_while(requests, time, |requests| !requests.is_new));
+        self.0.changed.wait_while_for(&mut self.0.requests.lock(), |requests| !requests.is_new, time);
     }
 
     pub(super) fn guard(&self) -> &GuardCondition {

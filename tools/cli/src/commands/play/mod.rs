@@ -14,12 +14,12 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 use nix::unistd::{getpgrp, read, tcgetpgrp};
 use output::Reporter;
+use parking_lot::Mutex;
 use shoal_bags::{PlayControl, PlayEnd, PlayEvent, PlayReport, Player, Undelivered};
 use shoal_client::ending_signals;
 use signal_hook::consts::{SIGCONT, SIGUSR2};
 use signal_hook::iterator::Signals;
 use std::io::{IsTerminal, Write, stdin};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
@@ -102,7 +102,7 @@ impl Keyboard {
         let original = tcgetattr(stdin()).ok()?;
         let mut settings = original.clone();
         settings.local_flags.remove(LocalFlags::ICANON | LocalFlags::ECHO);
-        *KEY_SETTINGS.lock().unwrap_or_else(PoisonError::into_inner) = Some(settings);
+        *KEY_SETTINGS.lock() = Some(settings);
         let keyboard = Keyboard { original };
         reapply_settings();
         let control = control.clone();
@@ -113,7 +113,7 @@ impl Keyboard {
 
 impl Drop for Keyboard {
     fn drop(&mut self) {
-        *KEY_SETTINGS.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *KEY_SETTINGS.lock() = None;
         if is_in_foreground() {
             let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.original);
         }
@@ -122,7 +122,7 @@ impl Drop for Keyboard {
 
 /// Sets the terminal up again after the program was stopped.
 fn reapply_settings() {
-    let settings = KEY_SETTINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let settings = KEY_SETTINGS.lock();
     if let Some(settings) = settings.as_ref().filter(|_| is_in_foreground()) {
         let _ = tcsetattr(stdin(), SetArg::TCSANOW, settings);
     }

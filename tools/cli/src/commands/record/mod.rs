@@ -13,6 +13,7 @@ use crate::problem::Problem;
 use crate::seconds::from_zero;
 use crate::{frames, parent, place, ros2_compat};
 use output::Reporter;
+use parking_lot::{Condvar, Mutex};
 use serde_json::json;
 use shoal_bags::{Control, End, Error, Recorder};
 use shoal_client::ending_signals;
@@ -23,7 +24,7 @@ use std::io::{Write, stdin, stdout};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches) -> Result<(), Problem> {
@@ -108,14 +109,13 @@ struct PendingCommand(Mutex<bool>, Condvar);
 
 impl PendingCommand {
     fn set(&self, is_pending: bool) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = is_pending;
+        *self.0.lock() = is_pending;
         self.1.notify_all();
     }
 
     /// Waits for the answer, so that the process does not end before the client has the reason why its command failed.
     fn wait(&self) {
-        let is_pending = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        drop(self.1.wait_timeout_while(is_pending, ANSWER_TIMEOUT, |is_pending| *is_pending));
+        self.1.wait_while_for(&mut self.0.lock(), |is_pending| *is_pending, ANSWER_TIMEOUT);
     }
 }
 
