@@ -19,21 +19,19 @@ pub fn read_text(path: &Path) -> io::Result<String> {
     if File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
         return Err(invalid(format!("it has more than {MAX_FILE_BYTES} bytes; name another file")));
     }
-    if bytes.contains(&0) {
-        return Err(invalid("line 1: this is not UTF-8, but looks like UTF-16; save it as UTF-8".to_owned()));
-    }
     String::from_utf8(bytes).map_err(|error| {
         let (bytes, at) = (error.as_bytes(), error.utf8_error().valid_up_to());
         invalid(format!("line {}: the byte {:#04x} is not UTF-8; save it as UTF-8", line_at(bytes, at), bytes[at]))
     })
 }
 
-/// The message for an error in `text`. It points out a non-ASCII character in the line, such as a pasted curly quote.
+/// The message for an error in `text`. It names a character of the line that is not printable ASCII, because a pasted
+/// curly quote or no-break space looks right in toml's own message.
 pub fn toml_error(text: &str, error: &toml::de::Error) -> String {
     let mut message = error.to_string().trim_end().to_owned();
     let line = error.span().and_then(|span| text.lines().nth(line_at(text.as_bytes(), span.start) - 1));
     let mut characters = line.unwrap_or_default().chars().take_while(|character| *character != '#');
-    if let Some(odd) = characters.find(|character| !character.is_ascii() && *character != '\u{feff}') {
+    if let Some(odd) = characters.find(|character| !matches!(character, '\t' | ' '..='~' | '\u{feff}')) {
         message += &format!("\nthis line has the character U+{:04X}; type it again in plain ASCII", u32::from(odd));
     }
     message

@@ -22,13 +22,11 @@ impl Metadata {
         let wrong = |reason| Error::Description { path: path.clone(), reason };
         match yaml::read_text(&path) {
             Ok(text) if text.trim_matches(|c: char| c == '\0' || c.is_whitespace()).is_empty() => Ok(None),
-            Ok(text) => Metadata::parse(&text).map_err(wrong),
+            Ok(text) => match Metadata::parse(&text).map_err(wrong)? {
+                None if text.contains(char::REPLACEMENT_CHARACTER) => Err(wrong("it is not UTF-8".into())),
+                found => Ok(found),
+            },
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            // The file is not UTF-8, so an editor may have saved it in another encoding.
-            Err(error) if error.kind() == ErrorKind::InvalidData => {
-                let edited = yaml::read_edited_text(&path).ok().and_then(|text| Metadata::parse(&text).ok()?);
-                edited.map(Some).ok_or_else(|| wrong(error.to_string()))
-            }
             Err(source) => Err(Error::File { what: "read", path, source }),
         }
     }

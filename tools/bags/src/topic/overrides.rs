@@ -40,7 +40,8 @@ impl std::ops::Deref for Overrides {
 
 pub(crate) fn read(path: Option<&Path>) -> Result<Overrides> {
     let Some(path) = path else { return Ok(Overrides::default()) };
-    let text = yaml::read_edited_text(path).map_err(at("read", path))?;
+    // An example that was pasted from a web page may be indented with no-break spaces.
+    let text = yaml::read_text(path).map_err(at("read", path))?.replace('\u{a0}', " ");
     parse(&text).map_err(|reason| Error::Profiles { path: path.to_owned(), reason })
 }
 
@@ -166,7 +167,7 @@ mod tests {
             "a: {depth: 1}\n/a: {durability: transient_local, depth: 5}",
             "/a: {durability: transient_local, depth: 5}\na: {depth: 1}",
             "/b: {depth: 1}\n---\n/a: {durability: transient_local, depth: 5}",
-            "\u{feff}/a: {durability: TRANSIENT_LOCAL, history: unknown, depth: 5}",
+            "/a: {durability: TRANSIENT_LOCAL, history: unknown, depth: 5}",
             "/b: &latched {durability: transient_local, depth: 5}\n/a: *latched",
             "/b: &latched {durability: transient_local, depth: 1}\n/a:\n  depth: 5\n  <<: *latched",
         ] {

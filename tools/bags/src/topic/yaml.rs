@@ -35,31 +35,14 @@ pub(crate) struct Document {
     pub(crate) repeated_keys: Vec<String>,
 }
 
+/// Reads a file as UTF-8, or as the UTF-16 that its byte order mark names. Other bytes, such as those of a comment in
+/// Latin-1, become U+FFFD.
 pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
-    String::from_utf8(read_bytes(path)?).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
-}
-
-/// Reads a YAML file that a person has written. An editor may have saved it as UTF-16, or with comments in Latin-1, and
-/// text from a web page may have no-break spaces.
-pub(crate) fn read_edited_text(path: &Path) -> std::io::Result<String> {
-    let bytes = read_bytes(path)?;
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-    };
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(&bytes).into_owned(),
-    };
-    Ok(text.replace('\u{a0}', " "))
-}
-
-fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if std::fs::File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
         return Err(std::io::Error::other("it is longer than 64 MB"));
     }
-    Ok(bytes)
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
 }
 
 /// Parses a text with one document. The error says what is wrong.
@@ -74,7 +57,7 @@ pub(crate) fn parse(text: &str) -> Result<Document, String> {
 
 /// The documents of a text, without the empty ones.
 pub(crate) fn parse_all(text: &str) -> Result<Vec<Document>, String> {
-    let parser = Parser::new_from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
+    let parser = Parser::new_from_str(text);
     let mut builder = TreeBuilder { parser, anchors: HashMap::new(), copied: 0, repeated_keys: Vec::new() };
     let mut all = Vec::new();
     loop {

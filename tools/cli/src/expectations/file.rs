@@ -169,6 +169,7 @@ mod tests {
             ("[topics.scan]\nmin-rate = nan", "more than 0"),
             ("[topics.scan]\nmin-rate = '7 Hz'", "without quotes"),
             ("[topics.scan]\nmin-rate\u{a0}= 7", "U+00A0"),
+            ("n\0o\0d\0e\0s\0", "U+0000"),
             ("nodes = [\u{201c}/a\u{201d}]", "U+201C"),
             ("[topics.scan]\nmax-gap = 0", "line 2"),
             ("[topics.scan]\nmax-gap = 0,5", "line 2"),

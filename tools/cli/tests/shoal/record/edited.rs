@@ -82,6 +82,15 @@ fn a_corrected_type_that_is_not_installed_has_the_fields_of_the_file() {
 }
 
 #[test]
+fn a_description_that_is_no_text_is_named() {
+    let robot = Robot::new();
+    written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
+    std::fs::write(robot.bag().join("metadata.yaml"), [0xff; 300]).expect("a file");
+    let (_, said) = robot.run(&["info", "bag"]);
+    assert!(said.contains("metadata.yaml cannot be read: it is not UTF-8"), "{said}");
+}
+
+#[test]
 fn an_edit_counts_in_the_encodings_of_editors_and_for_a_renamed_file() {
     let robot = Robot::new();
     let file = &written::bag(&robot.bag(), &["x.mcap"], Mode::Plain)[0];

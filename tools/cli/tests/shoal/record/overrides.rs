@@ -19,8 +19,14 @@ fn an_override_takes_effect_however_an_editor_has_saved_it() {
     let text = "# Höhe\r\n/a:\r\n  durability: transient_local\r\n  depth: 5\r\n  deadline:\r\n  lifespan: {}\r\n";
     let utf16 = |unit: fn(u16) -> [u8; 2]| format!("\u{feff}{text}").encode_utf16().flat_map(unit).collect();
     let latin1 = text.chars().map(|c| c as u8).collect();
-    let files: [Vec<u8>; 5] =
-        [text.into(), text.replace(' ', "\u{a0}").into(), latin1, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
+    let files: [Vec<u8>; 6] = [
+        text.into(),
+        format!("\u{feff}{}", &text[text.find('/').expect("a topic")..]).into(),
+        text.replace(' ', "\u{a0}").into(),
+        latin1,
+        utf16(u16::to_le_bytes),
+        utf16(u16::to_be_bytes),
+    ];
     for bytes in files {
         let robot = robot_with_a_bag();
         std::fs::write(robot.folder.join("qos.yaml"), bytes).expect("a file");
