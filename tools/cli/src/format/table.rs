@@ -64,7 +64,7 @@ impl Table {
         self.rows.iter().map(|row| fit(&row[self.flexible], width)).collect::<HashSet<_>>().len()
     }
 
-    /// The lines, each at most `width` characters long.
+    /// The lines, each at most `width` columns wide.
     pub fn lines(&self, width: usize) -> Vec<String> {
         let widths = self.widths(width);
         let heading: Vec<String> = self.columns.iter().map(|(name, _)| (*name).to_owned()).collect();
@@ -83,7 +83,7 @@ impl Table {
     fn line(&self, row: &[String], widths: &[usize], width: usize) -> String {
         let cells = row.iter().zip(widths).zip(&self.columns).map(|((text, &width), (_, side))| {
             let text = fit(text, width);
-            let space = " ".repeat(width - width_of(&text));
+            let space = " ".repeat(width.saturating_sub(width_of(&text)));
             match side {
                 Side::Left => text + &space,
                 Side::Right => space + &text,
