@@ -3,14 +3,22 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use procfs_core::FromRead;
+use procfs_core::process::{self, Status};
+
 /// Reads a file that has names in it, and replaces what is not UTF-8. The kernel prints paths as they are, and cuts the
 /// name of a process or thread after 15 bytes, also inside a letter.
 ///
 /// # Errors
 /// The file cannot be read, for example because its process has ended.
 pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
-    let text = String::from_utf8(std::fs::read(path)?);
-    Ok(text.unwrap_or_else(|invalid| String::from_utf8_lossy(invalid.as_bytes()).into_owned()))
+    std::fs::read(path).map(String::from_utf8_lossy_owned)
+}
+
+/// Parses a file into a type of the crate `procfs`, whose own functions refuse names that are not UTF-8. `None`: the
+/// process or thread has ended, or is not visible.
+pub fn parse<T: FromRead>(path: impl AsRef<Path>) -> Option<T> {
+    T::from_read(read(path).ok()?.as_bytes()).ok()
 }
 
 /// The processes that the `/proc` below a root directory lists: the PID and the folder of each.
@@ -37,17 +45,13 @@ pub struct Stat {
 impl Stat {
     /// Reads a file such as `/proc/PID/stat`. `None`: the process or thread has ended, or is not visible.
     pub fn read(path: impl AsRef<Path>) -> Option<Stat> {
-        let text = read(path).ok()?;
-        // The file says `pid (name) state …`. The name may contain any character, even `)`.
-        let (name, rest) = text.split_once('(')?.1.rsplit_once(") ")?;
-        let fields: Vec<&str> = rest.split(' ').take(15).collect();
-        let number = |index: usize| fields.get(index)?.parse::<u64>().ok();
+        let stat: process::Stat = parse(path)?;
         Some(Stat {
-            name: name.to_owned(),
-            state: rest.chars().next()?,
-            flags: number(6)?,
-            cpu_ticks: number(11)? + number(12)?,
-            children_cpu_ticks: number(13)? + number(14)?,
+            name: stat.comm,
+            state: stat.state,
+            flags: stat.flags.into(),
+            cpu_ticks: stat.utime + stat.stime,
+            children_cpu_ticks: (stat.cutime + stat.cstime).cast_unsigned(),
         })
     }
 
@@ -62,15 +66,14 @@ impl Stat {
     }
 }
 
-/// Whether a signal is in a mask (`SigIgn`, `SigCgt` or `SigBlk`) of the text of a file `/proc/PID/status`.
-pub fn mask_has_signal(status: &str, mask: &str, signal: i32) -> bool {
-    let hex = status.lines().find_map(|line| line.strip_prefix(mask)?.strip_prefix(':')).unwrap_or_default();
-    u64::from_str_radix(hex.trim(), 16).is_ok_and(|bits| bits >> (signal - 1) & 1 != 0)
+/// Whether a signal is in a mask of a [`Status`], such as `sigign`.
+pub fn mask_has_signal(mask: u64, signal: i32) -> bool {
+    mask >> (signal - 1) & 1 != 0
 }
 
 /// Whether this process ignores a signal.
 pub fn ignores_signal(signal: i32) -> bool {
-    mask_has_signal(&read("/proc/self/status").unwrap_or_default(), "SigIgn", signal)
+    parse::<Status>("/proc/self/status").is_some_and(|status| mask_has_signal(status.sigign, signal))
 }
 
 #[cfg(test)]
@@ -83,7 +86,8 @@ mod tests {
         let process = TempDir::on_disk();
         let path = process.join("stat");
         for (bytes, name) in [(&b"my node"[..], "my node"), (b"a) R (b) ", "a) R (b) "), (b"cam\xc3", "cam\u{fffd}")] {
-            let line = [b"7 (", bytes, b") T 1 7 7 0 -1 64 90 0 0 0 1 2 30 40 20 0 1\n"].concat();
+            let line =
+                [b"7 (", bytes, b") T 1 7 7 0 -1 64 90 0 0 0 1 2 30 40 20 0 1", &b" 0".repeat(32), b"\n"].concat();
             std::fs::write(&path, line).expect("written");
             let stat = Stat::read(&path).expect("a complete line");
             assert_eq!(stat, Stat { name: name.into(), state: 'T', flags: 64, cpu_ticks: 3, children_cpu_ticks: 70 });
@@ -94,8 +98,8 @@ mod tests {
 
     #[test]
     fn signal_1_is_the_lowest_bit_of_a_mask() {
-        let status = "SigBlk:\t0000000000000002\nSigIgn:\t0000000000000001\n";
-        assert_eq!([1, 2].map(|signal| mask_has_signal(status, "SigIgn", signal)), [true, false]);
-        assert!(!mask_has_signal(status, "SigCgt", 1));
+        assert_eq!([1, 2].map(|signal| mask_has_signal(1, signal)), [true, false]);
+        assert!(ignores_signal(libc::SIGPIPE), "every Rust program does");
+        assert!(!ignores_signal(libc::SIGKILL));
     }
 }

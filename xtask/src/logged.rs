@@ -6,6 +6,7 @@ use crate::run::{self, Failure, at};
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
+use procfs_core::FromRead;
 use shoal_test_support::slowed;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -133,11 +134,11 @@ fn wait_while(pid: Pid, may_wait: impl Fn() -> bool) -> bool {
     true
 }
 
-/// The sum of utime, stime, cutime and cstime, which proc_pid_stat(5) has in hundredths of a second.
+/// The CPU time of a process, and of the children that it has waited for.
 fn cpu_seconds(pid: Pid) -> Option<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(4);
-    times.map(|ticks| Some(ticks.parse::<f64>().ok()? / 100.0)).sum()
+    let stat = procfs_core::process::Stat::from_file(format!("/proc/{pid}/stat")).ok()?;
+    // proc_pid_stat(5) has hundredths of a second.
+    Some(((stat.utime + stat.stime) as f64 + (stat.cutime + stat.cstime) as f64) / 100.0)
 }
 
 #[cfg(test)]

@@ -1,42 +1,35 @@
 //! Reads the memory limit of this process's control groups. Shared memory is charged to the process that writes it.
 
+use procfs_core::process::MountInfo;
+use procfs_core::{ProcessCGroup, ProcessCGroups};
 use shoal_shm::procfs;
 use std::fs::read_to_string;
 use std::path::Path;
 
 /// The lowest limit, in bytes, of this process's control group and its parents. `system` is the root directory.
 pub fn limit(system: &Path) -> Option<u64> {
-    let groups = procfs::read(system.join("proc/self/cgroup")).ok()?;
+    let ProcessCGroups(groups) = procfs::parse(system.join("proc/self/cgroup"))?;
     let mounts = procfs::read(system.join("proc/self/mountinfo")).ok()?;
-    groups.lines().filter_map(|group| limit_of(system, group, &mounts)).min()
+    // Line by line, because the library refuses a mount whose source is empty.
+    let mounts = Vec::from_iter(mounts.lines().flat_map(MountInfo::from_line));
+    groups.iter().filter_map(|group| limit_of(system, group, &mounts)).min()
 }
 
-/// The limit in one hierarchy, if it limits memory. `group` is a line like `0::/a/b` (version 2) or `4:memory:/a/b`
-/// (version 1).
-fn limit_of(system: &Path, group: &str, mounts: &str) -> Option<u64> {
-    let mut parts = group.splitn(3, ':').skip(1);
-    let (controllers, group) = (parts.next()?, parts.next()?);
-    let (kind, option, file) = match controllers {
-        "" => ("cgroup2", None, "memory.max"),
-        _ if controllers.split(',').any(|name| name == "memory") => ("cgroup", Some("memory"), "memory.limit_in_bytes"),
-        _ => return None,
+/// The limit in one hierarchy, if it limits memory. Hierarchy 0 is that of version 2 of the control groups.
+fn limit_of(system: &Path, group: &ProcessCGroup, mounts: &[MountInfo]) -> Option<u64> {
+    let has_memory = |mount: &&MountInfo| mount.fs_type == "cgroup" && mount.super_options.contains_key("memory");
+    let (mount, file) = if group.hierarchy == 0 {
+        (mounts.iter().find(|mount| mount.fs_type == "cgroup2")?, "memory.max")
+    } else if group.controllers.iter().any(|name| name == "memory") {
+        (mounts.iter().find(has_memory)?, "memory.limit_in_bytes")
+    } else {
+        return None;
     };
-    let (root, mounted_at) = mounts.lines().find_map(|mount| parse_mount(mount, kind, option))?;
-    let top = system.join(mounted_at.trim_start_matches('/'));
+    let top = system.join(mount.mount_point.trim_prefix("/"));
     // In a container, the group's path may be outside the mount. The mount point is then the process's own group.
-    let own = Path::new(group).strip_prefix(root).map_or_else(|_| top.clone(), |below| top.join(below));
+    let own = top.join(Path::new(&group.pathname).strip_prefix(&mount.root).unwrap_or(Path::new("")));
     let limits = own.ancestors().take_while(|dir| dir.starts_with(&top));
     limits.filter_map(|dir| read_to_string(dir.join(file)).ok()?.trim().parse().ok()).min()
-}
-
-/// Parses a line of `mountinfo`. For a mount of this kind: the mounted directory, and the place where it is mounted.
-fn parse_mount<'a>(mount: &'a str, kind: &str, option: Option<&str>) -> Option<(&'a str, &'a str)> {
-    let (mount_fields, fs_fields) = mount.split_once(" - ")?;
-    let mut fs_fields = fs_fields.split(' ');
-    let matches = fs_fields.next() == Some(kind)
-        && option.is_none_or(|o| fs_fields.nth(1).is_some_and(|all| all.split(',').any(|a| a == o)));
-    let mut mount_fields = mount_fields.split(' ').skip(3);
-    matches.then_some((mount_fields.next()?, mount_fields.next()?))
 }
 
 #[cfg(test)]

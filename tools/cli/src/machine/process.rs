@@ -2,6 +2,7 @@
 
 use nix::time::ClockId;
 use nix::unistd::Pid;
+use procfs_core::process::{Schedstat, Status};
 use shoal_rmw::machine;
 use shoal_rmw::tools::{DomainName, domain_id};
 use shoal_shm::procfs;
@@ -102,18 +103,17 @@ impl Process {
         }
         let mut ids = read_dir(&tasks).ok()?.flatten().filter_map(|task| task.file_name().to_str()?.parse().ok());
         ids.find(|id: &u32| {
-            procfs::read(tasks.join(format!("{id}/status"))).is_ok_and(|status| innermost_id(&status) == Some(own_id))
+            procfs::parse(tasks.join(format!("{id}/status")))
+                .is_some_and(|status| innermost_id(&status) == Some(own_id))
         })
     }
 
     /// `None`: the thread has ended, or the kernel keeps no such statistics.
     pub fn cpu_times(&self, thread: u32) -> Option<CpuTimes> {
         let task = self.folder.join(format!("task/{thread}"));
-        let statistics = procfs::read(task.join("schedstat")).ok()?;
-        let (ran, rest) = statistics.split_once(' ')?;
-        let (waited, _) = rest.split_once(' ')?;
+        let statistics: Schedstat = procfs::parse(task.join("schedstat"))?;
         let is_runnable = procfs::Stat::read(task.join("stat"))?.is_runnable();
-        Some(CpuTimes { ran: ran.parse().ok()?, waited: waited.parse().ok()?, is_runnable })
+        Some(CpuTimes { ran: statistics.sum_exec_runtime, waited: statistics.run_delay, is_runnable })
     }
 
     /// The CPU time of all threads since the process started.
@@ -123,12 +123,10 @@ impl Process {
 
     /// Reads the name and state of the process again. False: the process has ended.
     pub fn update(&mut self) -> bool {
-        let Ok(status) = procfs::read(self.folder.join("status")) else { return false };
-        let field =
-            |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim).unwrap_or_default();
+        let Some(status) = procfs::parse::<Status>(self.folder.join("status")) else { return false };
         self.own_pid = innermost_id(&status).unwrap_or(self.pid);
-        self.is_stopped = field("State:").starts_with(['T', 't']);
-        self.name = field("Name:").to_owned();
+        self.is_stopped = status.state.starts_with(['T', 't']);
+        self.name = status.name;
         true
     }
 
@@ -143,9 +141,9 @@ impl Process {
     }
 }
 
-/// The ID that a process or thread has in its own PID namespace, from its file `status`.
-fn innermost_id(status: &str) -> Option<u32> {
-    status.lines().find_map(|line| line.strip_prefix("NSpid:"))?.split_whitespace().last()?.parse().ok()
+/// The ID that a process or thread has in its own PID namespace.
+fn innermost_id(status: &Status) -> Option<u32> {
+    Some(status.nspid.as_ref()?.last()?.cast_unsigned())
 }
 
 pub fn all() -> Vec<Process> {
@@ -240,7 +238,7 @@ mod tests {
         let plugin = b"/home/andr\xe9/librmw_shoal.so";
         let maps = [b"7f00-7f10 r--p 00000000 08:01 12 ".as_slice(), plugin, b"\n"].concat();
         std::fs::write(folder.join("maps"), maps).expect("written");
-        std::fs::write(folder.join("status"), "Name:\ttalker\n").expect("written");
+        std::fs::write(folder.join("status"), procfs::read("/proc/self/status").expect("a status")).expect("written");
         let process = read_process(7, &folder).expect("a ROS process");
         assert_eq!(process.plugin.expect("the plugin").as_os_str().as_encoded_bytes(), plugin);
     }

@@ -1,6 +1,6 @@
 //! Forks, reaps and kills child processes, and sends them signals on behalf of other processes.
 
-use super::procfs::{self, Status};
+use super::procfs;
 use crate::protocol::FORWARDED_SIGNAL;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
@@ -27,7 +27,7 @@ pub fn adopt_orphans() -> nix::Result<()> {
 }
 
 pub fn children() -> Vec<Pid> {
-    procfs::processes().into_iter().filter(|pid| Status::of(*pid).pid("PPid") == Some(Pid::this())).collect()
+    procfs::processes().into_iter().filter(|pid| procfs::parent(*pid) == Some(Pid::this())).collect()
 }
 
 /// Kills and reaps all children except `spared`, then the children that they leave, and so on.

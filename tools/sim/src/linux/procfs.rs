@@ -2,8 +2,10 @@
 
 use crate::protocol::Timespec;
 use nix::unistd::Pid;
-use shoal_shm::procfs::{Stat, mask_has_signal};
-use std::fs::{File, read, read_to_string};
+use procfs::net::{TcpState, UdpState};
+use procfs::process::{MMPermissions, MMapPath, MemoryMap, MemoryMaps, Process, Status};
+use shoal_shm::procfs::{Stat, mask_has_signal, parse, read};
+use std::fs::{File, read_to_string};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -70,33 +72,40 @@ pub fn family_cpu_time(others: Vec<Pid>) -> Duration {
     stats.map(|stat| Duration::from_millis(10 * (stat.cpu_ticks + stat.children_cpu_ticks))).sum()
 }
 
-/// The contents of `/proc/TID/status`. Empty if the thread is gone.
-pub struct Status(String);
+/// `None` if the thread is gone.
+pub fn status(tid: Pid) -> Option<Status> {
+    parse(format!("/proc/{tid}/status"))
+}
 
-impl Status {
-    pub fn of(tid: Pid) -> Self {
-        Self(String::from_utf8_lossy(&read(format!("/proc/{tid}/status")).unwrap_or_default()).into_owned())
-    }
+pub fn parent(pid: Pid) -> Option<Pid> {
+    status(pid).and_then(|status| known_pid(status.ppid))
+}
 
-    fn field(&self, name: &str) -> Option<&str> {
-        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
-    }
+/// The debugger that is attached to a thread.
+pub fn tracer(tid: Pid) -> Option<Pid> {
+    status(tid).and_then(|status| known_pid(status.tracerpid))
+}
 
-    /// `Tgid`, `PPid` or `TracerPid`.
-    pub fn pid(&self, name: &str) -> Option<Pid> {
-        self.field(name)?.parse().ok().filter(|pid| *pid != 0).map(Pid::from_raw)
-    }
+/// A status has 0 for no process, and for one outside of this PID namespace.
+pub fn known_pid(number: i32) -> Option<Pid> {
+    (number != 0).then(|| Pid::from_raw(number))
+}
 
-    /// Whether `SigCgt`, `SigIgn` or `SigBlk` has a signal.
-    pub fn has_signal(&self, set: &str, signal: i32) -> bool {
-        mask_has_signal(&self.0, set, signal)
-    }
+pub fn catches(pid: Pid, signal: i32) -> bool {
+    status(pid).is_some_and(|status| mask_has_signal(status.sigcgt, signal))
+}
+
+pub fn ignores(pid: Pid, signal: i32) -> bool {
+    status(pid).is_some_and(|status| mask_has_signal(status.sigign, signal))
+}
+
+pub fn blocks(tid: Pid, signal: i32) -> bool {
+    status(tid).is_some_and(|status| mask_has_signal(status.sigblk, signal))
 }
 
 /// The name of a process's program. For an interpreter, that is the name of the script.
 pub fn program(pid: Pid) -> String {
     let line = read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    let line = String::from_utf8_lossy(&line);
     let mut words = line.split_terminator('\0').map(|word| word.rsplit('/').next().unwrap_or(word));
     let program = words.next().unwrap_or("a process");
     let is_interpreter = program.starts_with("python") || ["sh", "bash", "dash"].contains(&program);
@@ -113,23 +122,18 @@ pub fn has_terminal_master(pid: Pid, number: &str) -> bool {
 
 /// Whether a server has this TCP or UDP port, in the network of a process.
 pub fn is_served(pid: Pid, port: u16) -> bool {
-    const LISTENING: &str = "0A";
-    const UNCONNECTED: &str = "07";
-    let port = format!(":{port:04X}");
-    [("tcp", LISTENING), ("tcp6", LISTENING), ("udp", UNCONNECTED), ("udp6", UNCONNECTED)].iter().any(
-        |(file, state)| {
-            read_to_string(format!("/proc/{pid}/net/{file}")).unwrap_or_default().lines().any(|line| {
-                let fields: Vec<&str> = line.split_whitespace().take(4).collect();
-                matches!(fields[..], [_, own, _, found] if own.ends_with(&port) && found == *state)
-            })
-        },
-    )
+    let Ok(process) = Process::new(pid.as_raw()) else { return false };
+    let mut tcp = [process.tcp(), process.tcp6()].into_iter().flatten().flatten();
+    let mut udp = [process.udp(), process.udp6()].into_iter().flatten().flatten();
+    // A UDP socket without a peer has the state `Close`.
+    tcp.any(|socket| socket.local_address.port() == port && socket.state == TcpState::Listen)
+        || udp.any(|socket| socket.local_address.port() == port && socket.state == UdpState::Close)
 }
 
 /// Whether a server has this abstract Unix socket, in the network of a process.
 pub fn has_abstract_socket(pid: Pid, name: &str) -> bool {
     let sockets = read(format!("/proc/{pid}/net/unix")).unwrap_or_default();
-    String::from_utf8_lossy(&sockets).lines().any(|line| line.split_once(" @").is_some_and(|(_, found)| found == name))
+    sockets.lines().any(|line| line.split_once(" @").is_some_and(|(_, found)| found == name))
 }
 
 /// Whether a thread may be waiting for a file system. Also true if it is running just now, and so shows no call.
@@ -175,43 +179,31 @@ const FILE_CALLS: [&str; 20] = [
     "lseek",
 ];
 
-/// A mapping with `MAP_SHARED`.
-pub struct SharedMapping {
-    pub addresses: std::ops::Range<u64>,
-    pub device: (u32, u32),
-    pub inode: u64,
-    pub offset: u64,
+/// The mappings of a thread's process. Empty if the thread is gone.
+pub fn maps(tid: Pid) -> Vec<MemoryMap> {
+    parse::<MemoryMaps>(format!("/proc/{tid}/maps")).into_iter().flatten().collect()
 }
 
-pub fn shared_mappings(tid: Pid) -> Vec<SharedMapping> {
-    let parse = |line: &str| {
-        let mut fields = line.splitn(6, ' ');
-        let (start, end) = fields.next()?.split_once('-')?;
-        fields.next().filter(|mode| mode.ends_with('s'))?;
-        let hex = |text| u64::from_str_radix(text, 16).ok();
-        let offset = hex(fields.next()?)?;
-        let (major, minor) = fields.next()?.split_once(':')?;
-        let device = (hex(major)? as u32, hex(minor)? as u32);
-        Some(SharedMapping { addresses: hex(start)?..hex(end)?, device, inode: fields.next()?.parse().ok()?, offset })
-    };
-    maps(tid).lines().filter_map(parse).collect()
+/// The mappings with `MAP_SHARED`.
+pub fn shared_mappings(tid: Pid) -> Vec<MemoryMap> {
+    maps(tid).into_iter().filter(|mapping| mapping.perms.contains(MMPermissions::SHARED)).collect()
+}
+
+pub fn mapping_at(maps: &[MemoryMap], address: u64) -> Option<&MemoryMap> {
+    maps.iter().find(|mapping| (mapping.address.0..mapping.address.1).contains(&address))
+}
+
+/// The path of a mapping's file.
+pub fn file_of(mapping: &MemoryMap) -> Option<&str> {
+    let MMapPath::Path(path) = &mapping.pathname else { return None };
+    path.to_str()
 }
 
 /// The file that is mapped at an address, and where its mappings begin.
-pub fn file_at(maps: &str, address: u64) -> Option<(u64, &str)> {
-    let mappings = maps.lines().filter_map(|line| {
-        let (start, end) = line.split_once(' ')?.0.split_once('-')?;
-        let [start, end] = [start, end].map(|text| u64::from_str_radix(text, 16).ok());
-        Some((start?..end?, &line[line.find('/')?..]))
-    });
-    let (_, path) = mappings.clone().find(|(addresses, _)| addresses.contains(&address))?;
-    let (first, _) = mappings.clone().find(|(_, other)| *other == path)?;
-    Some((first.start, path))
-}
-
-/// The contents of `/proc/TID/maps`.
-pub fn maps(tid: Pid) -> String {
-    String::from_utf8_lossy(&read(format!("/proc/{tid}/maps")).unwrap_or_default()).into_owned()
+pub fn file_at(maps: &[MemoryMap], address: u64) -> Option<(u64, &str)> {
+    let path = file_of(mapping_at(maps, address)?)?;
+    let first = maps.iter().find(|mapping| file_of(mapping) == Some(path))?;
+    Some((first.address.0, path))
 }
 
 /// The memory of a process, until its next `execve`. Docker refuses `process_vm_readv`, but allows this file.

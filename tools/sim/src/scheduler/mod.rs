@@ -36,7 +36,7 @@ pub struct ThreadId(pub u32);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FutexKey {
     Private { process: i32, address: u64 },
-    Shared { device: (u32, u32), inode: u64, offset: u64 },
+    Shared { device: (i32, i32), inode: u64, offset: u64 },
 }
 
 /// What a thread waits for, besides its timeout.

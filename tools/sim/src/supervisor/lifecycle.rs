@@ -122,7 +122,8 @@ pub fn release_if_not_preloaded(world: &mut World, id: ThreadId, call: &Call) ->
     // Python starts `ldconfig` to find a library. It is a static program, but reads no clock.
     let is_ldconfig = world.members.program(id).starts_with("ldconfig");
     // The dynamic loader ends a program before all constructors if a library or a symbol is missing.
-    let has_library = procfs::maps(world.members.thread(id).tid).contains(Library::NAME);
+    let maps = procfs::maps(world.members.thread(id).tid);
+    let has_library = maps.iter().filter_map(procfs::file_of).any(|path| path.contains(Library::NAME));
     if !(is_exit && (is_ldconfig || has_library)) {
         world.report_uncontrolled(id, "is a static program, or does not use glibc. It runs freely, on the real clock");
     }

@@ -13,7 +13,7 @@ use super::world::World;
 use super::{futex, waits};
 use crate::deadline::Watchdog;
 use crate::linux::interrupts;
-use crate::linux::procfs::{self, Activity, Status};
+use crate::linux::procfs::{self, Activity};
 use crate::outcome::{Elapsed, Reason};
 use crate::protocol::{NEVER, SECOND, START};
 use crate::scheduler::{Next, ThreadId};
@@ -223,7 +223,7 @@ impl Ending {
         for pid in world.members.pids() {
             let number = match self.signals_sent {
                 // A shell starts its background jobs with SIGINT ignored.
-                0 if !Status::of(pid).has_signal("SigIgn", libc::SIGINT) => libc::SIGINT,
+                0 if !procfs::ignores(pid, libc::SIGINT) => libc::SIGINT,
                 0 | 1 => libc::SIGTERM,
                 _ => libc::SIGKILL,
             };

@@ -4,9 +4,10 @@
 
 use super::nodes::{ProcessInfo, ThreadActivity};
 use crate::linux::listener::{Answer, Call, Notification};
-use crate::linux::procfs::{self, ProcessMemory, SharedMapping, Status};
+use crate::linux::procfs::{self, ProcessMemory};
 use crate::protocol::request;
 use crate::scheduler::{FutexKey, ThreadId};
+use ::procfs::process::MemoryMap;
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, HashMap};
 
@@ -114,7 +115,7 @@ pub struct Process {
     pub control: Control,
     pub memory: ProcessMemory,
     /// `None` if the mappings may have changed.
-    pub mappings: Option<Vec<SharedMapping>>,
+    pub mappings: Option<Vec<MemoryMap>>,
 }
 
 #[derive(Default)]
@@ -214,7 +215,7 @@ impl Members {
     /// Whether a signal would now interrupt a call of this process that must not fail with `EINTR`.
     pub fn would_interrupt_call(&self, pid: Pid, signal: i32) -> bool {
         self.threads.values().any(|thread| thread.pid == pid && thread.must_not_be_interrupted())
-            && Status::of(pid).has_signal("SigCgt", signal)
+            && procfs::catches(pid, signal)
     }
 
     /// Whether the SIGCHLD from the end of this process would now interrupt such a call of its parent.
@@ -227,7 +228,7 @@ impl Members {
         let dead: Vec<Pid> = self.parents.keys().copied().filter(|pid| !self.processes.contains_key(pid)).collect();
         let mut relatives: Vec<Pid> = dead.iter().filter_map(|pid| self.parents.remove(pid)).collect();
         for (child, parent) in self.parents.iter_mut().filter(|(_, parent)| dead.contains(parent)) {
-            *parent = Status::of(*child).pid("PPid").unwrap_or(*parent);
+            *parent = procfs::parent(*child).unwrap_or(*parent);
             relatives.push(*child);
         }
         relatives
@@ -241,9 +242,9 @@ impl Members {
             return private;
         }
         let mappings = self.process_of(id).mappings.get_or_insert_with(|| procfs::shared_mappings(tid));
-        mappings.iter().find(|mapping| mapping.addresses.contains(&address)).map_or(private, |mapping| {
-            let offset = address - mapping.addresses.start + mapping.offset;
-            FutexKey::Shared { device: mapping.device, inode: mapping.inode, offset }
+        procfs::mapping_at(mappings, address).map_or(private, |mapping| {
+            let offset = address - mapping.address.0 + mapping.offset;
+            FutexKey::Shared { device: mapping.dev, inode: mapping.inode, offset }
         })
     }
 }

@@ -12,7 +12,7 @@ use super::world::{NewChild, World};
 use crate::linux::children::{self, Reaped};
 use crate::linux::interrupts;
 use crate::linux::listener::name_of;
-use crate::linux::procfs::{self, Activity, Status};
+use crate::linux::procfs::{self, Activity};
 use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use std::sync::atomic::Ordering::Relaxed;
@@ -123,7 +123,7 @@ fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
     let has_starting_thread = |pid: Pid| match is_controlled(pid) {
         Some(is_controlled) => is_controlled && procfs::threads(pid).into_iter().any(is_starting),
         None => {
-            let parent = Status::of(pid).pid("PPid");
+            let parent = procfs::parent(pid);
             parent.is_some_and(|parent| parent == Pid::this() || is_controlled(parent) == Some(true))
                 && is_starting(pid)
         }
@@ -133,7 +133,7 @@ fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
 
 /// Whether a debugger inside the run traces this thread, which then continues only if the debugger gets a turn.
 fn is_traced_from_inside(world: &World, tid: Pid) -> bool {
-    Status::of(tid).pid("TracerPid").is_some_and(|tracer| world.members.find(tracer).is_some())
+    procfs::tracer(tid).is_some_and(|tracer| world.members.find(tracer).is_some())
 }
 
 /// Waits until a thread sleeps in a supervised call, is stopped, has died, or has left the schedule. A thread leaves

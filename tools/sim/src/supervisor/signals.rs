@@ -7,7 +7,7 @@ use super::futex;
 use super::quiescence::{self, Restarts};
 use super::world::{PROCEED, Served, World, value};
 use crate::linux::children;
-use crate::linux::procfs::{self, Activity, Status};
+use crate::linux::procfs::{self, Activity};
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
 use nix::unistd::{Pid, getpgid};
@@ -86,7 +86,7 @@ impl Signals {
         let own = sender.pid;
         // A process that signals itself expects the handler to run before `kill` returns. Linux prefers the main
         // thread.
-        let is_handled_here = sender.tid == own && !Status::of(own).has_signal("SigBlk", number);
+        let is_handled_here = sender.tid == own && !procfs::blocks(own, number);
         let is_target = |pid: &Pid| match target {
             -1 => *pid != own,
             0 => getpgid(Some(*pid)) == getpgid(Some(own)),
@@ -98,7 +98,7 @@ impl Signals {
             return PROCEED;
         }
         // It also expects a signal that all its threads block to be pending by then.
-        let is_blocking = |id| Status::of(world.members.threads[&id].tid).has_signal("SigBlk", number);
+        let is_blocking = |id| procfs::blocks(world.members.threads[&id].tid, number);
         if targets == [own] && target > 0 && world.members.threads_of(own).all(is_blocking) {
             world.page.has_io.store(true, Relaxed);
             return PROCEED;
@@ -148,7 +148,7 @@ fn signal_outside_run(world: &mut World, id: ThreadId, target: i32) -> Served {
         return Err(Errno::EPERM);
     }
     // A child that has not been reaped yet still exists.
-    if target > 0 && Status::of(Pid::from_raw(target)).pid("PPid").is_some() {
+    if target > 0 && procfs::parent(Pid::from_raw(target)).is_some() {
         return value(0);
     }
     Err(Errno::ESRCH)

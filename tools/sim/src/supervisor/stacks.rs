@@ -12,6 +12,7 @@ use crate::linux::procfs::{self, ProcessMemory};
 use crate::point::Event;
 use crate::protocol::{STACK_SIGNAL, directive, request};
 use crate::scheduler::ThreadId;
+use ::procfs::process::MemoryMap;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -68,7 +69,7 @@ pub struct Stacks {
     /// The occasion of the next stack that a thread sends.
     occasion: Occasion,
     /// The contents of `/proc/PID/maps`, as they were first needed since the latest hold.
-    maps: HashMap<Pid, String>,
+    maps: HashMap<Pid, Vec<MemoryMap>>,
 }
 
 impl Stacks {
@@ -164,7 +165,7 @@ fn run_until(world: &World, tid: Pid, request: i32) -> Option<Notification> {
     }
 }
 
-fn compiled_frame(maps: &str, memory: &ProcessMemory, address: u64) -> Option<Frame> {
+fn compiled_frame(maps: &[MemoryMap], memory: &ProcessMemory, address: u64) -> Option<Frame> {
     // `e_type` in the ELF header, and `ET_EXEC`. The addresses of any other binary are relative to its start.
     const TYPE_OFFSET: u64 = 16;
     const FIXED_EXECUTABLE: [u8; 2] = 2_u16.to_ne_bytes();

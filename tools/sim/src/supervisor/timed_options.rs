@@ -4,7 +4,7 @@ use super::signals::{Signal, Signals};
 use super::world::World;
 use crate::error::Error;
 use crate::linux::interrupts;
-use crate::linux::procfs::{self, Activity, Status};
+use crate::linux::procfs::{self, Activity};
 use crate::options::{Host, Options, Target};
 use crate::outcome::Elapsed;
 use crate::protocol::{NEVER, START};
@@ -89,12 +89,12 @@ impl<'a> TimedOptions<'a> {
 fn await_debugger(world: &mut World, target: &Target, pid: Pid) {
     let now = Elapsed(world.now());
     world.run_log.print(format_args!("paused at {now} until a debugger attaches to {}: gdb -p {pid}", target.name));
-    while Status::of(pid).pid("TracerPid").is_none() && interrupts::count() == 0 && !world.is_aborted() {
+    while procfs::tracer(pid).is_none() && interrupts::count() == 0 && !world.is_aborted() {
         world.receive(Duration::from_millis(20));
     }
     // The debugger stops the threads one by one. Wait until it resumes them, when its breakpoints are set.
     let is_stopped = || procfs::activity(pid, true) == Activity::Traced;
-    let has_debugger = || Status::of(pid).pid("TracerPid").is_some();
+    let has_debugger = || procfs::tracer(pid).is_some();
     interrupts::sleep(Duration::from_millis(100));
     while has_debugger() && is_stopped() && !world.is_aborted() {
         world.receive(Duration::from_millis(20));

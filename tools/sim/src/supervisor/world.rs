@@ -8,7 +8,7 @@ use super::run_log::{Crashes, RunLog};
 use crate::error::Error;
 use crate::linux::interrupts;
 use crate::linux::listener::{Answer, Listener, Notification};
-use crate::linux::procfs::{self, ProcessMemory, Status};
+use crate::linux::procfs::{self, ProcessMemory};
 use crate::outcome::Elapsed;
 use crate::protocol::{Page, SECOND, START, request};
 use crate::scheduler::{Awaited, Scheduler, ThreadId, Wake};
@@ -223,9 +223,9 @@ impl World {
 
     /// Adds a thread to the run, and its process if that is new.
     fn on_first_call(&mut self, notification: Notification) {
-        let status = Status::of(notification.tid);
-        let Some(pid) = status.pid("Tgid") else { return };
-        let parent = status.pid("PPid");
+        let Some(status) = procfs::status(notification.tid) else { return };
+        let Some(pid) = procfs::known_pid(status.tgid) else { return };
+        let parent = procfs::known_pid(status.ppid);
         let control_of = |pid: Pid| self.members.processes.get(&pid).map(|process| process.control);
         let [own_control, parent_control] = [control_of(pid), parent.and_then(control_of)];
         // The child of an unsupervised process is not the `new_child` that the supervisor is waiting for.
