@@ -37,7 +37,7 @@ pub struct Args {
 pub const SUPPORTS: [&str; 2] = ["dispatch", "introspection"];
 
 /// How long one group may take, even on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// `cargo xtask capi`.
 pub fn run_chosen(args: &Args) -> Result<(), Failure> {

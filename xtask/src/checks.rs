@@ -11,7 +11,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of a check. It includes the wait for other builds in the same target folder.
-const TIMEOUT: Duration = Duration::from_secs(7200);
+const TIMEOUT: Duration = Duration::from_hours(2);
 
 /// Runs a check as one test. Its output is in target/checks.
 pub fn logged(name: &str, command: Command) -> Result<Counts, Failure> {

@@ -47,7 +47,7 @@ const ROUNDS: u64 = 100;
 const GRAPHS: [u32; 2] = [4, 40];
 /// How many times as many instructions a call may take in the large graph.
 const MAX_GROWTH: u64 = 2;
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Cost {

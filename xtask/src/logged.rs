@@ -93,7 +93,7 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
     if interrupt::is_pending() {
         return Err(Failure::Interrupted);
     }
-    let output = String::from_utf8_lossy(&at(log, std::fs::read(log))?).into_owned();
+    let output = String::from_utf8_lossy_owned(at(log, std::fs::read(log))?);
     Ok(Ended { code, seconds: start.elapsed().as_secs_f64(), cpu_seconds, output })
 }
 
@@ -154,7 +154,7 @@ mod tests {
         let folder = shoal_test_support::TempDir::on_disk();
         let mut command = Command::new("sh");
         command.args(["-c", "echo skipped: no root; echo done"]);
-        let counts = run_one("a test", command, Duration::from_secs(60), &folder.join("log")).expect("it runs");
+        let counts = run_one("a test", command, Duration::from_mins(1), &folder.join("log")).expect("it runs");
         assert_eq!(counts, Counts { passed: 1, ..Counts::skip("a test", "no root") });
     }
 

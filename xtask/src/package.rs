@@ -123,14 +123,14 @@ pub fn jobs(prefix: &Prefix, bridge: PathBuf) -> Result<Vec<Job<'_>>, Failure> {
 fn cargo_settings(prefix: &Prefix, cmake: &Path) -> Result<Counts, Failure> {
     let mut command = env::python(prefix, None, "cargo_settings.py");
     command.arg(cmake);
-    run_one("cargo settings", command, Duration::from_secs(600), &paths::packages().join("cargo-settings.log"))
+    run_one("cargo settings", command, Duration::from_mins(10), &paths::packages().join("cargo-settings.log"))
 }
 
 /// Checks that the build tools can be installed on the Ubuntu of each distribution.
 fn pinned_tools(tools: &Path) -> Result<Counts, Failure> {
     let mut python = crate::python::of(tools);
     python.arg(paths::workspace().join("tests/packages/pins.py"));
-    run_one("pinned tools", python, Duration::from_secs(60), &paths::packages().join("pinned-tools.log"))
+    run_one("pinned tools", python, Duration::from_mins(1), &paths::packages().join("pinned-tools.log"))
 }
 
 #[cfg(test)]

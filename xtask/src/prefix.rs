@@ -217,7 +217,7 @@ fn link_bundled(root: &Path) -> Result<(), Failure> {
     let lib = root.join("lib");
     for library in bundled(root).iter().flat_map(|dir| children(dir, |_| true)) {
         let link = lib.join(file_name(&library));
-        match std::os::unix::fs::symlink(library.strip_prefix(&lib).unwrap_or(&library), &link) {
+        match std::os::unix::fs::symlink(library.trim_prefix(&lib), &link) {
             // Several wheels bundle the same library.
             Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => {}
             made => at(&link, made)?,

@@ -134,7 +134,7 @@ pub fn run_cargo(title: &str, command: &mut Command) -> Result<String, Failure> 
     if has_compiled {
         step.end("ok", "");
     }
-    Ok(String::from_utf8_lossy(&ended.stdout).into_owned())
+    Ok(String::from_utf8_lossy_owned(ended.stdout))
 }
 
 /// Reads the standard error of a command to its end. Returns whether cargo has compiled anything.

@@ -76,7 +76,7 @@ mod tests {
     fn a_colcon_that_lacks_an_extension_is_named_with_its_cure() {
         let message = |extension| {
             let checked = check("colcon", &["colcon"], &[("MISSING_EXTENSION", extension)]);
-            String::from_utf8_lossy(&checked.stderr).into_owned()
+            String::from_utf8_lossy_owned(checked.stderr)
         };
         assert!(!message("").contains("colcon"), "{}", message(""));
         for (extension, symptom) in [

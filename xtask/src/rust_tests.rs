@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of a whole test program. Each test has a shorter limit.
-const TIMEOUT: Duration = Duration::from_secs(1200);
+const TIMEOUT: Duration = Duration::from_mins(20);
 
 /// The stage with the tests of all packages except the [`EXTRAS`].
 pub const DEFAULT_STAGE: &str = "rust";
@@ -122,7 +122,7 @@ impl TestProgram {
             serde_json::from_str(line).ok().filter(|message: &Value| message["profile"]["test"] == true)?;
         let path = PathBuf::from(message["executable"].as_str()?);
         let package = PathBuf::from(message["manifest_path"].as_str()?).parent()?.to_owned();
-        let folder = package.strip_prefix(paths::workspace()).unwrap_or(&package).display();
+        let folder = package.trim_prefix(paths::workspace()).display();
         let target = message["target"]["name"].as_str()?;
         let name = match message["target"]["kind"][0].as_str()? {
             "test" => format!("{folder}/{target}"),

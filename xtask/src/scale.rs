@@ -17,7 +17,7 @@ const WORKLOADS: [&str; 6] = ["ring", "star", "latched", "churn", "storm", "mixe
 /// The options of each workload in the tests, and in a long run.
 const FEW: &str = "--nodes 8 --client native,rclpy --events 3 --rate 2 --seconds 2 --idle 0 --strict";
 const MANY: &str = "--events 3 --strict";
-const TIMEOUT: Duration = Duration::from_secs(1800);
+const TIMEOUT: Duration = Duration::from_mins(30);
 
 /// Builds the programs and the plugin, and measures the plugin first. The option `--rmw PATH` adds another RMW.
 pub fn run(options: &[OsString]) -> Result<(), Failure> {

@@ -166,7 +166,7 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     Ok(jobs)
 }
 
-const FRESH_TIMEOUT: Duration = Duration::from_secs(3600);
+const FRESH_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Runs the README's commands as an ordinary user of a new Debian 13. The job builds everything itself.
 fn fresh(_: &Built) -> Result<Vec<Job<'_>>, Failure> {

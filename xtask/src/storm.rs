@@ -12,7 +12,7 @@ use std::time::Duration;
 const KILLS_IN_TESTS: u64 = 600;
 const KILLS_IN_GATE: u64 = 200;
 const ALL_KILLS: u64 = 10_000;
-const TIMEOUT: Duration = Duration::from_secs(3600);
+const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// The options of a storm.
 #[derive(clap::Args)]

@@ -32,7 +32,7 @@ const CASES: [(&str, &str); 3] =
 /// The factor for the time limits on an emulated CPU.
 const SLOWDOWN: &str = "10";
 
-const TIMEOUT: Duration = Duration::from_secs(3600);
+const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// One job, which boots the machine.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {

@@ -18,7 +18,7 @@ const MODULES: [(&str, &str); 2] = [("shm/lib", "futex::"), ("rmw/rmw", "waits::
 /// What QEMU logs when it refuses `futex_waitv`.
 const REFUSAL: &str = "Unsupported syscall: 449";
 
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Runs the tests of [`MODULES`] that `only` selects.
 pub fn run(tools: &Tools, programs: &[Listed<'_>], only: &str) -> Result<Counts, Failure> {

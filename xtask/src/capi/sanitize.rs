@@ -24,7 +24,7 @@ const MEMCHECK: [&str; 7] = [
 ];
 
 /// How long one group may take. Under valgrind it is some tens of times slower.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The type support to use. "dispatch" also reaches the introspection type support, and a second run would take too
 /// long.

@@ -10,7 +10,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How much longer than the requested seconds a whole run may take.
-const TIMEOUT_MARGIN: Duration = Duration::from_secs(900);
+const TIMEOUT_MARGIN: Duration = Duration::from_mins(15);
 
 /// What to run, and for how long.
 #[derive(clap::Args)]

@@ -15,8 +15,8 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of the build. Most of cargo's output is already in the target folder.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
-const RUN_TIMEOUT: Duration = Duration::from_secs(120);
+const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
+const RUN_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Builds the workspace, then runs the user package's programs and the demo on the installed files.
 pub fn test(robot: &Robot) -> Result<Counts, Failure> {

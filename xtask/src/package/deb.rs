@@ -110,7 +110,7 @@ pub(super) fn build(
 }
 
 /// How long a build, or apt and the demo, may take.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Builds the packages as users do, installs them with apt into a clean root, and runs the demo there.
 pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {

@@ -13,7 +13,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// How long installing and using the wheel may take, even on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_mins(4);
 
 /// Builds the wheel with pip, as users do, and returns its path. It replaces earlier builds of the same wheel in `out`.
 /// `ready` is a prebuilt bridge to include, whatever `SHOAL_WITH_BRIDGE` is set to.

@@ -48,7 +48,7 @@ pub(super) const NAME_RULE: &str = "names have letters, digits and _, separated 
 pub(super) fn is_name_of_topic(name: &str) -> bool {
     let allowed = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let is_part = |part: &str| part.chars().all(allowed) && part.starts_with(|c: char| !c.is_ascii_digit());
-    name.strip_prefix('/').unwrap_or(name).split('/').all(is_part)
+    name.trim_prefix('/').split('/').all(is_part)
 }
 
 /// Reads the name of a topic or node, and adds its first slash if that is missing.

@@ -25,7 +25,7 @@ impl FromStr for FieldPattern {
             PathStep::Field(name) => Ok(name),
             PathStep::Index(_) => Err("leave out the index: the option applies to all elements of an array"),
         };
-        let path: FieldPath = field.strip_prefix("*.").unwrap_or(field).parse()?;
+        let path: FieldPath = field.trim_prefix("*.").parse()?;
         Ok(FieldPattern {
             argument: argument.to_owned(),
             topic: topic.map(full_topic),

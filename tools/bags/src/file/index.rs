@@ -194,7 +194,7 @@ impl Index {
         ends.push(out.len());
         let kinds =
             [op::SCHEMA, op::CHANNEL, op::STATISTICS, op::CHUNK_INDEX, op::ATTACHMENT_INDEX, op::METADATA_INDEX];
-        Ok(kinds.into_iter().zip(ends.windows(2)).map(|(kind, ends)| (kind, ends[0], ends[1])).collect())
+        Ok(kinds.into_iter().zip(ends.array_windows()).map(|(kind, &[start, end])| (kind, start, end)).collect())
     }
 }
 

@@ -21,6 +21,7 @@ use crate::read::topics::Topics;
 use crate::topic::overrides;
 use shoal_rmw::Durability;
 use std::collections::HashSet;
+use std::mem::DropGuard;
 
 /// The most damage reports that the user sees. Further ones are only counted.
 const MAX_DAMAGE_REPORTS: usize = 10;
@@ -129,7 +130,13 @@ impl Prefetcher {
 
     /// Reads until the player has ended.
     pub(super) fn run(mut self) {
-        let _last = PanicGuard(self.control.clone());
+        // Ends playback if this thread panics, so that the player does not wait for ever.
+        let _last = DropGuard::new(self.control.clone(), |control| {
+            if std::thread::panicking() {
+                control.push(Item::Damage("the bag cannot be read further: this is a bug in shoal".into()));
+                control.push(Item::End);
+            }
+        });
         self.read_all();
         while let Some(time) = self.control.next_seek() {
             let _ = self.rounds(Some(time));
@@ -334,17 +341,5 @@ impl Prefetcher {
             notes.extend(checks::later_start(&self.bags, &self.options, first));
         }
         notes.into_iter().try_for_each(|note| self.push(Item::Warning(note)))
-    }
-}
-
-/// Ends playback if the prefetching thread panics, so that the player does not wait for ever.
-struct PanicGuard(Control);
-
-impl Drop for PanicGuard {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.0.push(Item::Damage("the bag cannot be read further: this is a bug in shoal".into()));
-            self.0.push(Item::End);
-        }
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// An incident that follows an equal one within this time is a repetition.
-pub(super) const REPETITION_PERIOD: Duration = Duration::from_secs(600);
+pub(super) const REPETITION_PERIOD: Duration = Duration::from_mins(10);
 
 /// The key under which `custom_data` says why a bag was saved.
 pub(super) const SAVED_BECAUSE: &str = "saved because";

@@ -67,7 +67,7 @@ impl Saved {
         let (time, name) = rest.split_at_checked(TIME_LENGTH)?;
         jiff::civil::DateTime::strptime(TIME_FORMAT, time).ok()?;
         let is_repetition = name.ends_with(AGAIN);
-        let name = name.strip_suffix(AGAIN).unwrap_or(name).strip_prefix('_')?;
+        let name = name.trim_suffix(AGAIN).strip_prefix('_')?;
         let reason = Reason::ALL.into_iter().find(|reason| reason.name() == name)?;
         Some(Saved { number: number.parse().ok()?, reason, is_repetition, path })
     }

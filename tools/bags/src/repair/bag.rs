@@ -262,7 +262,7 @@ fn follow_each_other(files: &mut [Contents]) -> bool {
     const MAX_OVERLAP_NS: u64 = 1_000_000_000;
     files.sort_by_key(|file| file.times.map_or(u64::MAX, |(first, _)| first));
     let times: Vec<_> = files.iter().filter_map(|file| file.times).collect();
-    times.windows(2).all(|pair| pair[0].1.saturating_sub(pair[1].0) <= MAX_OVERLAP_NS)
+    times.array_windows().all(|[(_, end), (next_start, _)]| end.saturating_sub(*next_start) <= MAX_OVERLAP_NS)
 }
 
 /// Whether `metadata.yaml` needs no change. Outdated counts are corrected only for bags of `shoal record`.

@@ -59,7 +59,7 @@ pub(super) fn has_format(bag: &Bag, files: &[Contents]) -> bool {
         file.packing == Some(FileCompression::Zstd) || (is_by_file && beside(&file.path, ".zstd").is_file())
     };
     let has_one_compression = files.iter().all(|file| file.packing.is_none()) || files.iter().all(is_zstd);
-    has_one_compression && files.windows(2).all(|pair| pair[0].storage == pair[1].storage)
+    has_one_compression && files.array_windows().all(|[a, b]| a.storage == b.storage)
 }
 
 /// Adds the missing keys to the entries below [`TOP`], and corrects the format and the names of the files. The caller
@@ -134,7 +134,7 @@ fn correct_files(top: &mut Node, folder: &Path) {
     let is_by_file = top.at("compression_mode").text().eq_ignore_ascii_case("file");
     // Correct the compression only if all files agree with each other, and contradict `metadata.yaml`.
     let (mode, format) = match packings.first() {
-        _ if packings.windows(2).any(|pair| pair[0] != pair[1]) => return,
+        _ if packings.array_windows().any(|[a, b]| a != b) => return,
         Some(None) if is_by_file => ("", ""),
         Some(Some(FileCompression::Zstd)) if !is_by_file => ("FILE", "zstd"),
         _ => return,

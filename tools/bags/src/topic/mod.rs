@@ -43,7 +43,7 @@ impl Topic {
 
 /// The full name of a topic. A relative name belongs to the root namespace.
 pub fn full_topic(name: &str) -> String {
-    format!("/{}", name.strip_prefix('/').unwrap_or(name))
+    format!("/{}", name.trim_prefix('/'))
 }
 
 /// Whether this is one part of a name: letters, digits and `_`.

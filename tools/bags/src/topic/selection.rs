@@ -248,7 +248,7 @@ pub(crate) fn full_name(name: &str) -> Result<String, SelectionError> {
 /// What the user may have meant by an invalid topic name: several names, or a pattern. Empty if neither fits.
 fn advice(name: &str) -> String {
     let separators = [',', ';', ' ', '\n', '\t', '\'', '"'];
-    let list = name.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(name);
+    let list = name.strip_circumfix('[', ']').unwrap_or(name);
     let names: Vec<_> = list.split(separators).filter(|part| !part.is_empty()).collect();
     if !names.is_empty() && names.iter().all(|part| is_valid(&full_topic(part))) {
         return format!("; write each name as an argument of its own: {}", names.join(" "));

@@ -127,7 +127,7 @@ pub fn transform_name(parent: &str, child: &str) -> String {
 pub fn parse_transform_name(text: &str) -> Result<String, String> {
     // An arrow between spaces takes precedence, because the name of a frame may contain an arrow too.
     let arrow = [" -> ", " → ", ARROW].into_iter().find(|arrow| text.contains(arrow)).unwrap_or("→");
-    let frames = text.split(arrow).map(str::trim).map(|frame| frame.strip_prefix('/').unwrap_or(frame));
+    let frames = text.split(arrow).map(str::trim).map(|frame| frame.trim_prefix('/'));
     match Vec::from_iter(frames)[..] {
         [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(transform_name(parent, child)),
         _ => Err(format!("{text:?} is not the name of a transform; give its parent and its child: \"map -> odom\"")),

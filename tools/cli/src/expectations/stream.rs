@@ -87,7 +87,7 @@ impl Stream {
         }
         times.retain(|time| *time >= complete_since);
         times.sort_unstable();
-        times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
+        times.array_windows().map(|[earlier, later]| later - earlier).max().unwrap_or(0)
     }
 
     /// A publisher's rate over the window, and its upper bound for [`Flow::best_rate`].

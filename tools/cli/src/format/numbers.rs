@@ -50,7 +50,7 @@ pub fn number(value: f64) -> String {
     // An empty sum of floats is -0.0, which would be printed with its sign.
     let value = value.abs();
     let text = if value < 9.95 { format!("{value:.1}") } else { format!("{value:.0}") };
-    text.strip_suffix(".0").unwrap_or(&text).to_owned()
+    text.trim_suffix(".0").to_owned()
 }
 
 /// A rate with few digits: `15`, `0.2`, `6`.

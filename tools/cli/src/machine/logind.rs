@@ -36,7 +36,7 @@ fn configuration(system: &Path) -> String {
         others.extend(settings.map(|entry| (entry.file_name(), entry.path())));
     }
     let files = main.into_iter().find(|file| file.exists()).into_iter().chain(others.into_values());
-    let texts = files.filter_map(|file| Some(String::from_utf8_lossy(&read(file).ok()?).into_owned()));
+    let texts = files.filter_map(|file| read(file).ok().map(String::from_utf8_lossy_owned));
     texts.collect::<Vec<_>>().join("\n")
 }
 

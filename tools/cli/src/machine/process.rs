@@ -165,7 +165,7 @@ fn read_process(pid: u32, path: &Path) -> Option<Process> {
 fn add_mapping(process: &mut Process, line: &[u8]) {
     let Some(start) = line.iter().position(|byte| *byte == b'/') else { return };
     let (columns, path) = line.split_at(start);
-    let path = Path::new(OsStr::from_bytes(path.strip_suffix(b" (deleted)").unwrap_or(path)));
+    let path = Path::new(OsStr::from_bytes(path.trim_suffix(b" (deleted)")));
     let Some(name) = path.file_name().and_then(|name| name.to_str()) else { return };
     if name == "registry" {
         let file = file_id(columns).filter(|file| !process.is_in(*file));

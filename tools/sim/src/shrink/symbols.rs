@@ -63,8 +63,7 @@ impl Line {
         if self.number == 0 || !Path::new(&self.file).is_file() {
             return Vec::new();
         }
-        let text = std::fs::read(&self.file).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        let text = String::from_utf8_lossy_owned(std::fs::read(&self.file).unwrap_or_default());
         let lines = (1..).zip(text.lines()).filter(|(number, _)| numbers.contains(number));
         lines.map(|(number, line)| (number, line.chars().take(MAX_CODE_LENGTH).collect())).collect()
     }

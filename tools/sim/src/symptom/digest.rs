@@ -140,7 +140,7 @@ pub(super) fn pattern_of(line: &str) -> String {
         let is_kept = (digits == 0 || is_name || is_index) && !is_folder;
         pattern.extend_from_slice(if is_kept { piece } else { b"#" });
     }
-    String::from_utf8_lossy(&pattern).into_owned()
+    String::from_utf8_lossy_owned(pattern)
 }
 
 /// The status of a run, and the lines of its output that may report a failure.

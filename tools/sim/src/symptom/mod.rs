@@ -23,8 +23,9 @@ const KILLED: u8 = 128;
 fn identity_of(line: &str) -> String {
     const SOURCES: [&str; 7] = [".py", ".c", ".cc", ".cpp", ".h", ".hpp", ".rs"];
     let pieces = Vec::from_iter(line.split([':', ' ', ')', ']']));
-    let is_location = |pair: &&[&str]| SOURCES.iter().any(|ending| pair[0].ends_with(ending)) && is_number(pair[1]);
-    match pieces.windows(2).rfind(is_location) {
+    let is_location =
+        |[file, line]: &&[&str; 2]| SOURCES.iter().any(|ending| file.ends_with(ending)) && is_number(line);
+    match pieces.array_windows().rfind(is_location) {
         Some(location) => pattern_of(&format!("{} {}", pieces[0], location.join(":"))),
         None if line.starts_with("E   ") => "E".into(),
         None => pattern_of(line),

@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 const DIAGNOSTICS_PERIOD: Duration = Duration::from_secs(1);
 
 /// The minimum time between two black-box saves, so that the bags of a recurring violation do not soon fill the disk.
-const MIN_SAVE_INTERVAL: Duration = Duration::from_secs(60);
+const MIN_SAVE_INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(clap::Args)]
 #[command(next_help_heading = "Expectations")]

@@ -269,7 +269,7 @@ impl Options {
 
 /// Parses a playback rate, such as `0.5` or `2x`.
 fn rate(text: &str) -> Result<f64, String> {
-    let bare = text.strip_suffix('x').unwrap_or(text);
+    let bare = text.trim_suffix('x');
     within(bare, 0.001..=1000.0, "rate; give how many times as fast, such as 0.5 or 2")
 }
 
