@@ -2,7 +2,7 @@
 //!
 //! A *back end* is ROS's plugin for one kind of device. It makes a *descriptor* of a buffer, from which another process
 //! can *import* (map) the buffer. A subscription that cannot import gets a *copy* of the bytes instead. Everything is
-//! encoded with `postcard`, so a later release may only append fields, and only to the two notes and the manifest.
+//! encoded with `postcard`.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

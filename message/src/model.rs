@@ -1,7 +1,4 @@
 //! A type with all types that it uses, and its hash. Constants and default values are left out, as in REP 2011.
-//!
-//! Nodes send serialized models of their keyed types to bridges, which may be of another release. So do not reorder the
-//! fields and variants of the types here and in `field.rs`.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 

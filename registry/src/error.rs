@@ -52,7 +52,7 @@ pub enum JoinError {
     },
     /// The header of the registry contains values that no version writes.
     #[error(
-        "{path} is damaged: its header contains impossible sizes; stop all nodes of the domain and start them again"
+        "{path} is damaged: it is too short; stop all nodes of the domain and start them again"
     )]
     Damaged {
         /// The registry file.

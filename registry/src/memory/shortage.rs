@@ -72,8 +72,8 @@ impl<'a> Shortage<'a> {
         is_in_entry && LivenessProbe::new(&self.registry.dir, &self.registry.lock).is_alive(index)
     }
 
-    /// Whether another context is cleaning up after dead ones, whose memory may then be free soon. Reapers of older
-    /// releases are not detected. Makes one system call.
+    /// Whether another context is cleaning up after dead ones, whose memory may then be free soon. Makes one system
+    /// call.
     pub fn has_other_reaper(self) -> bool {
         self.registry.lock.is_held_by_another(REAPERS_BYTE).unwrap_or(false)
     }

@@ -53,7 +53,7 @@ fn overwrite(path: &Path, rng: &mut Rng, noise: Noise, with_header: bool) {
     put(DETAILS_AT, 200 * 1280);
     if with_header {
         // Spare the identity: processes check it only when they join.
-        put(32, 4096 - 32);
+        put(24, 4096 - 24);
     }
 }
 
@@ -154,19 +154,18 @@ fn a_context_finds_its_own_doorbell_whatever_the_header_says() {
     let r = root.join();
     let file = std::fs::File::options().write(true).open(r.dir().path().join("registry")).expect("open");
     // The number of context entries that were ever in use.
-    file.write_all_at(&[0; 8], 17 * 8).expect("write");
+    file.write_all_at(&[0; 8], 4 * 8).expect("write");
     assert!(!r.doorbell().wake(), "nobody is parked");
     drop(r.park());
 }
 
 #[test]
-fn a_damaged_header_refuses_newcomers_with_a_reason() {
+fn a_registry_that_was_cut_short_refuses_newcomers_with_a_reason() {
     watchdog(60);
     let root = Root::new();
     let r = root.join();
-    let path = r.dir().path().join("registry");
-    let file = std::fs::File::options().write(true).open(&path).expect("open");
-    file.write_all_at(&[0xff; 8], 16).expect("write");
+    let file = std::fs::File::options().write(true).open(r.dir().path().join("registry")).expect("open");
+    file.set_len(HEADER).expect("truncate");
     let e = Registry::join(&options(root.path())).err().expect("damaged");
     assert!(matches!(e, JoinError::Damaged { .. }), "{e}");
 }

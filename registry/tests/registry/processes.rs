@@ -232,7 +232,7 @@ fn a_full_file_system_is_an_error_that_names_the_bytes() {
                 Err(e) => break e,
             }
         };
-        assert!(matches!(e, ClaimError::NoSpace { needed: 70_144, .. }), "{e}");
+        assert!(matches!(e, ClaimError::NoSpace { needed: 86_528, .. }), "{e}");
         assert_eq!((n % 64, r.graph().snapshot().len()), (0, n as usize));
         let file = std::fs::File::create(root.path().join("fill")).expect("create");
         while std::io::Write::write_all(&mut &file, &[1; 4096]).is_ok() {}

@@ -28,25 +28,13 @@ fn a_visitor_joins_only_a_finished_domain_with_members() {
 }
 
 #[test]
-fn the_last_member_leaves_the_files_of_survivors_of_an_older_release() {
-    let root = Root::new();
-    let member = root.join();
-    let segment = member.dir().path_of("0123456789abcdef.0");
-    File::create(&segment).expect("a file");
-    let survivor = LockFile::open_parent(member.dir()).expect("the directory above");
-    assert!(survivor.try_shared(DOMAIN.parse().expect("a number")).expect("a lock"));
-    drop(member);
-    assert!(segment.exists());
-}
-
-#[test]
 fn newcomers_do_not_repeat_the_alert_for_a_removed_registry() {
     let root = Root::new();
     let member = root.join();
     let registry = File::open(member.dir().path_of("registry")).expect("the registry");
     let alert = || {
         let mut word = [0; 8];
-        registry.read_exact_at(&mut word, 56 * 8).expect("the alert word");
+        registry.read_exact_at(&mut word, 5 * 8).expect("the alert word");
         u64::from_le_bytes(word)
     };
     member.dir().unlink("registry").expect("it is there");

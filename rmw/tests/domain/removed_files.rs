@@ -20,7 +20,7 @@ use shoal_test_support::{Process, Right, domain_root, isolated, listen, may, mou
 struct LastSweep(File);
 
 impl LastSweep {
-    const AT: u64 = 24 * 8;
+    const AT: u64 = 16 * 8;
 
     fn of(context: &Context) -> LastSweep {
         LastSweep(File::options().read(true).write(true).open(context.dir().path_of("registry")).expect("the registry"))
