@@ -51,9 +51,7 @@ pub enum JoinError {
         theirs: Release,
     },
     /// The header of the registry contains values that no version writes.
-    #[error(
-        "{path} is damaged: it is too short; stop all nodes of the domain and start them again"
-    )]
+    #[error("{path} is damaged: it is too short; stop all nodes of the domain and start them again")]
     Damaged {
         /// The registry file.
         path: PathBuf,

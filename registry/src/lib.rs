@@ -42,8 +42,8 @@ pub use graph::own_slot::OwnSlot;
 pub use graph::slots::Slots;
 pub use graph::snapshot::{Detail, Usage};
 pub use layout::{
-    Dropped, Gone, HotCell, KnownCell, KnownSlot, Position, ProxyLosses, ReaderState, Release, SlotState, SlotWords,
-    WriterState,
+    Dropped, End, Gone, HotCell, KnownCell, KnownSlot, Position, ProxyLosses, ReaderState, Release, SlotState,
+    SlotWords, WriterState,
 };
 pub use matching::hash::{TopicHash, match_key};
 pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, HotQos, Interest};

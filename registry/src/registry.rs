@@ -9,13 +9,12 @@ use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{Found, Graph};
 use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
-use crate::layout::{BLOCK, ContextEntry, ContextState, KnownSlot, Map, SlotWords, effective_uid, random_u64};
+use crate::layout::{BLOCK, ContextEntry, ContextState, End, KnownSlot, Map, SlotWords, effective_uid, random_u64};
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::matching::hash::TopicHash;
 use crate::matching::scope::Scope;
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
-use crate::memory::hazards::HazardScan;
 use crate::process::Process;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
@@ -334,7 +333,7 @@ impl Registry {
 
     /// Whether a context is [alive](Self::context_alive), and has not been shut down.
     pub fn context_runs(&self, ctx: u16, ctx_id: u64) -> bool {
-        self.context_alive(ctx, ctx_id) && !HazardScan::of(self.graph()).is_leaver(ctx)
+        self.context_alive(ctx, ctx_id) && self.graph().end_of(ctx) != End::ShutDown
     }
 
     /// The process of a live context. `None` if the process is in another PID namespace, or if the kernel
@@ -387,7 +386,7 @@ impl Registry {
     /// the first reader whose payloads stay in use. The mark lasts as long as the context.
     pub fn keep_payloads(&self) {
         if !self.is_forked() {
-            bitmap::set_once(&self.map.header().holders, usize::from(self.index));
+            bitmap::set_once(&self.map.header().has_orphan_hazards, usize::from(self.index));
         }
     }
 }

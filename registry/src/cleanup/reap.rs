@@ -10,8 +10,8 @@
 //! 2. Clear the context's watch bit (its request to be woken for graph changes) and its hazards.
 //! 3. Go through its slots. CLAIMED slots become free. Data writers with samples that a live reader wants are closed,
 //!    and stay. All other slots become DYING (which increments the change counters and wakes watchers) and then free.
-//!    If the context had not announced that it leaves, its publishers are marked as killed. Then clear the context's
-//!    mark as a leaver (a context that has announced that it leaves).
+//!    If the context was not shut down, each slot gets its [`End`], and its publishers are marked as killed. Then clear
+//!    the context's bit in `has_orphan_hazards`.
 //! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
 //!    free the large blocks that the slots which stay do not need. The reaper may also [evict](Unread::Evict) the
 //!    samples of the slots that stay.
@@ -30,11 +30,10 @@ use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
 use crate::graph::slots::Slots;
 use crate::layout::bitmap;
-use crate::layout::{ContextEntry, ContextState, SlotState, Word};
+use crate::layout::{ContextEntry, ContextState, End, SlotState, Word};
 use crate::liveness::{LivenessLock, LivenessProbe, REAPERS_BYTE};
 use crate::memory::closed_budget::{Budget, Ended, Excess};
 use crate::memory::closed_writers::Lingering;
-use crate::memory::hazards::HazardScan;
 use crate::memory::shortage::{SMALL_FILES, Unread};
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
@@ -44,17 +43,6 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
-
-/// How a dead context has ended.
-#[derive(Clone, Copy, PartialEq)]
-enum End {
-    /// The context was shut down, or had begun to leave.
-    Left,
-    /// Its process has exited with status 0, but without a shutdown.
-    Succeeded,
-    /// Its process was killed, crashed, or exited with another status.
-    Failed,
-}
 
 /// The reaped contexts, each with the bytes of its files.
 pub(crate) fn reaped(registry: &Registry) -> Vec<(usize, u64)> {
@@ -162,6 +150,8 @@ impl<'a> Reaper<'a> {
             None | Some(ContextState::Free) => false,
             Some(ContextState::Dead) => true,
             Some(ContextState::Claimed | ContextState::Live | ContextState::Left) => {
+                entry.record_end(End::Failed);
+                crash_point!("registry.reap.ended");
                 entry.set(ContextState::Dead, word.incarnation());
                 crash_point!("registry.reap.dead");
                 true
@@ -182,7 +172,7 @@ impl<'a> Reaper<'a> {
         entry.clear_hazards();
         crash_point!("registry.reap.cleared");
         let kept = self.reap_slots(index, entry, excess);
-        HazardScan::of(self.graph).clear_leaver(index);
+        bitmap::clear(&self.graph.map.header().has_orphan_hazards, index);
         let files = ContextFiles::of(self.registry, index as u16, entry.id());
         if kept.is_empty() {
             if files.unlink() {
@@ -203,13 +193,7 @@ impl<'a> Reaper<'a> {
     /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
     fn reap_slots(&self, ctx: usize, entry: &ContextEntry, excess: &[Excess]) -> Vec<u32> {
         let id = entry.id();
-        let end = if HazardScan::of(self.graph).is_leaver(ctx as u16) {
-            End::Left
-        } else if entry.has_succeeded() {
-            End::Succeeded
-        } else {
-            End::Failed
-        };
+        let end = entry.end();
         let mut slots = Vec::new();
         for index in 0..self.graph.map.slots() as u32 {
             let Some(word) = self.graph.word(index) else { continue };
@@ -247,7 +231,7 @@ impl<'a> Reaper<'a> {
             Some(SlotState::Dying) => return word,
             Some(SlotState::Closed) => {}
             _ => {
-                if end != End::Left {
+                if end != End::ShutDown {
                     self.mark_died(index, word, end);
                 }
                 // The owner may have died between its last commit and marking its readers, so mark them now.
@@ -276,7 +260,7 @@ impl<'a> Reaper<'a> {
             self.registry.count_death(index);
         }
         if let Some(record) = self.graph.map.record(index) {
-            record.died(Deadline::now().nanos(), end == End::Succeeded);
+            record.died(Deadline::now().nanos(), end);
         }
         if let Some(publisher) = self.graph.map.writer(index).filter(|_| word.kind() == Some(Kind::Publisher)) {
             // ORDERING(registry.slot): this store comes before the slot's next state, which `Endings::died` reads

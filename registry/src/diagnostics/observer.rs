@@ -11,7 +11,8 @@
 use crate::graph::snapshot::{Detail, Usage};
 use crate::layout::Words;
 use crate::layout::{
-    ContextState, FILE, HEADER_LEN, Header, HotCell, Identity, LOCK, MAX_CONTEXTS, Map, PRESENCE, REGISTRY_LEN, Release,
+    ContextState, End, FILE, HEADER_LEN, Header, HotCell, Identity, LOCK, MAX_CONTEXTS, Map, PRESENCE, REGISTRY_LEN,
+    Release,
 };
 use crate::liveness::LivenessProbe;
 use crate::removed_files::beacon::Beacon;
@@ -257,7 +258,7 @@ impl Observer {
             index: index as u16,
             id: entry.id(),
             life,
-            has_shut_down: crate::layout::bitmap::is_marked(&self.map.header().leavers, index),
+            has_shut_down: entry.end() == End::ShutDown,
             pid,
             uid,
             enclave: entry.enclave_of_any().unwrap_or_default(),

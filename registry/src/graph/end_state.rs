@@ -9,8 +9,7 @@ use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
 use crate::graph::snapshot::Detail;
 use crate::layout::WriterState;
-use crate::layout::{HotCell, SlotState, Word};
-use crate::memory::hazards::HazardScan;
+use crate::layout::{End, HotCell, SlotState, Word};
 use shoal_shm::ending;
 use shoal_shm::sync::{Ordering, fence};
 
@@ -128,7 +127,7 @@ impl<'a> Endings<'a> {
             return EntityState::Left;
         }
         match gone {
-            Some(gone) if gone.died && !gone.has_succeeded => EntityState::Died,
+            Some(gone) if gone.end == End::Failed => EntityState::Died,
             Some(_) => EntityState::Left,
             None => EntityState::Present,
         }
@@ -137,16 +136,16 @@ impl<'a> Endings<'a> {
     /// The nodes that have died, and whose slots have not been reused. The graph may never have shown them.
     pub fn dead_nodes(self) -> Vec<Detail> {
         let departed = (0..self.graph.map.slots() as u32).filter_map(|index| self.graph.map.departed_from(index));
-        let dead = departed.filter(|it| it.detail.kind == Kind::Node && it.gone.died && !it.gone.has_succeeded);
+        let dead = departed.filter(|it| it.detail.kind == Kind::Node && it.gone.end == End::Failed);
         dead.map(|it| it.detail).collect()
     }
 
     /// Whether a context that no longer runs has ended by a shutdown. `node` is the slot of one of its nodes. False
     /// also if the slot has a new owner, and so no longer shows how the context ended.
     pub fn has_shut_down(self, ctx: u16, ctx_id: u64, node: SlotId) -> bool {
-        let entry = self.graph.map.context(usize::from(ctx)).filter(|entry| entry.id() == ctx_id);
-        let is_leaving = entry.is_some() && HazardScan::of(self.graph).is_leaver(ctx);
-        is_leaving || self.graph.map.record(node.index).and_then(|record| record.gone()).is_some_and(|gone| !gone.died)
+        let of_context = self.graph.map.context(usize::from(ctx)).and_then(|entry| entry.end_of(ctx_id));
+        let of_node = self.graph.map.record(node.index).and_then(|record| record.gone()).map(|gone| gone.end);
+        [of_context, of_node].contains(&Some(End::ShutDown))
     }
 }
 

@@ -8,9 +8,9 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Detail, Usage};
 use crate::graph::topic_index::{MAX_LIST, TopicIndex};
-use crate::layout::bitmap::{bits, is_marked};
+use crate::layout::bitmap::bits;
 use crate::layout::{
-    BLOCK, ContextEntry, ContextState, DetailWords, HotCell, Map, ReaderState, SlotState, Word, WriterState,
+    BLOCK, ContextEntry, ContextState, DetailWords, End, HotCell, Map, ReaderState, SlotState, Word, WriterState,
     generation_index, seqlock,
 };
 use crate::matching::hash::TopicHash;
@@ -240,7 +240,13 @@ impl<'a> Graph<'a> {
     /// data writer waits for it or keeps a sample for it.
     #[inline]
     pub fn has_shut_down(self, endpoint: &HotCell) -> bool {
-        is_marked(&self.map.header().leavers, usize::from(endpoint.owner().0))
+        self.end_of(endpoint.owner().0) == End::ShutDown
+    }
+
+    /// How the last context with this index has ended.
+    #[inline]
+    pub(crate) fn end_of(self, ctx: u16) -> End {
+        self.map.context(ctx.into()).map_or(End::Running, |entry| entry.end())
     }
 
     /// How full the domain is, for tools and tests.

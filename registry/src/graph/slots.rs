@@ -37,7 +37,7 @@ use crate::error::ClaimError;
 use crate::graph::entity::{Kind, Registration, SlotId};
 use crate::graph::lookup::Graph;
 use crate::layout::{
-    DETAIL_LEN, DetailWords, HOT_LEN, MAX_NAME, MAX_SLOTS, SLOT_BATCH, SlotState, Word, pack_detail, seqlock,
+    DETAIL_LEN, DetailWords, End, HOT_LEN, MAX_NAME, MAX_SLOTS, SLOT_BATCH, SlotState, Word, pack_detail, seqlock,
 };
 use crate::matching::hash::{TopicHash, match_key};
 use crate::matching::hot_qos::HotQos;
@@ -224,7 +224,7 @@ impl<'a> Slots<'a> {
     /// changes the choice of a slot.
     fn has_recent_death(self, index: u32) -> bool {
         let Some(gone) = self.graph.map.record(index).and_then(|record| record.gone()) else { return false };
-        let has_failed = gone.kind == Some(Kind::Node) && gone.died && !gone.has_succeeded;
+        let has_failed = gone.kind == Some(Kind::Node) && gone.end == End::Failed;
         has_failed && Deadline::now().nanos() / 1_000_000 < gone.at_ms + KEEP_DEAD_NODE_MS
     }
 

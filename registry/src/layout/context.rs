@@ -24,14 +24,16 @@ words! {
         id: AtomicU64,
         /// `{uid:32 | pid:32}`.
         process: AtomicU64,
-        /// The id of the last owner that was asked to stop. A black box reads it after that owner has ended.
-        last_asked_to_stop: AtomicU64,
+        /// An [`End`].
+        end: AtomicU64,
         lock_step: LockStep,
         /// Two doorbells in each word. Any peer may ring them.
         doorbells: [AtomicU64; DOORBELLS / 2],
         hazards: [AtomicU64; HAZARDS],
         /// The name of the enclave, padded with NUL.
         enclave: [AtomicU64; ENCLAVE_WORDS],
+        /// The id of the last owner that was asked to stop. A black box reads it after that owner has ended.
+        last_asked_to_stop: AtomicU64,
         facts: Facts,
     }
 }
@@ -55,8 +57,6 @@ words! {
         pid_namespace: AtomicU64,
         /// 1 if the process fails with an exit status other than 0.
         status_counts: AtomicU64,
-        /// 1 once the process exits with status 0.
-        succeeded: AtomicU64,
         /// Of a reaped context that stays for its readers: 1 more than the bytes of its files.
         reaped_bytes: AtomicU64,
         /// The newest invitation to read ahead. Any publisher may write it.
@@ -80,6 +80,32 @@ pub(crate) enum ContextState {
     Left = 3,
     /// The context is being reaped, or stays because readers still want its samples.
     Dead = 4,
+}
+
+/// How a context has ended. If several variants apply, the last one counts.
+#[derive(Copy, Clone, Eq, PartialEq, Debug)]
+pub enum End {
+    /// It runs, or no process has noticed its death yet.
+    Running,
+    /// Its process was killed, crashed, or exited with a status other than 0.
+    Failed,
+    /// Its process has exited with status 0, but without a shutdown.
+    Exited,
+    /// It was shut down, or has begun to leave.
+    ShutDown,
+}
+
+impl End {
+    /// A damaged word reads as `Running`.
+    #[inline]
+    pub(super) fn of_word(word: u64) -> End {
+        match word {
+            1 => End::Failed,
+            2 => End::Exited,
+            3 => End::ShutDown,
+            _ => End::Running,
+        }
+    }
 }
 
 /// The first word of a context entry: its state and its incarnation.
@@ -106,6 +132,9 @@ impl CtxWord {
 trait Strength {
     // ORDERING(registry.context): Release; pairs with `word`.
     const STATE: Ordering = Ordering::Release;
+    // ORDERING(registry.orphans): Release: a writer that skips this context's readers because of this word finds the
+    // context's bit, which was set before. Pairs with the fence in `bitmap::marked_below`.
+    const END: Ordering = Ordering::Release;
 
     /// The fence between storing CLAIMED and filling the entry.
     // ORDERING(registry.context): pairs with the fence in `enclave`: a reader that sees a word written after it sees
@@ -177,14 +206,28 @@ impl ContextEntry {
         self.facts.reaped_bytes.store(bytes.map_or(0, |bytes| bytes.saturating_add(1)), Ordering::Relaxed);
     }
 
-    pub(crate) fn set_succeeded(&self) {
-        self.facts.succeeded.store(1, Ordering::Relaxed);
+    /// Records how the context has ended, unless an [`End`] that counts more is recorded already.
+    pub(crate) fn record_end(&self, end: End) {
+        self.record_end_with::<Full>(end);
     }
 
-    /// Whether the process of this dead context has exited with status 0. The reaper has learnt of the end from the
-    /// kernel, so it sees everything that the process stored before.
-    pub(crate) fn has_succeeded(&self) -> bool {
-        self.facts.succeeded.load(Ordering::Relaxed) != 0
+    fn record_end_with<S: Strength>(&self, end: End) {
+        self.end.fetch_max(end as u64, S::END);
+    }
+
+    /// How the entry's last owner has ended. A reaper has learnt of the end from the kernel, so it sees everything that
+    /// the process stored before.
+    #[inline]
+    pub(crate) fn end(&self) -> End {
+        // ORDERING(registry.orphans): Acquire: a caller that has found a slot of the context gone, or has seen the
+        // generation of `record_shutdown`, sees the end.
+        fence(Ordering::Acquire);
+        End::of_word(self.end.load(Ordering::Relaxed))
+    }
+
+    /// How the context `id` has ended. `None` if it runs, or another context has this entry now.
+    pub(crate) fn end_of(&self, id: u64) -> Option<End> {
+        self.load_of(id, &self.end).map(End::of_word)
     }
 
     pub(crate) fn set_status_counts(&self) {
@@ -216,6 +259,7 @@ impl ContextEntry {
         self.id.store(id, Ordering::Relaxed);
         S::claimed();
         self.process.store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
+        self.end.store(End::Running as u64, Ordering::Relaxed);
         self.lock_step.clear();
         self.clear_hazards();
         for (word, value) in self.enclave.iter().zip(text) {
@@ -278,6 +322,7 @@ impl ContextEntry {
 #[cfg(test)]
 mod models {
     use super::*;
+    use crate::layout::bitmap;
     use shoal_shm::model;
     use shoal_shm::sync::{Arc, thread};
 
@@ -326,6 +371,22 @@ mod models {
         assert!(enclave.as_deref().is_none_or(|text| [OLD, NEW].contains(&text)), "{MIXED}");
     }
 
+    /// A context is shut down, while a writer checks for its readers.
+    fn shutdown_and_writer<S: Strength + 'static>() {
+        let words: Vec<AtomicU64> = (0..ContextEntry::LEN).map(|_| AtomicU64::new(0)).collect();
+        let scene = Arc::new((words, [AtomicU64::new(0)]));
+        let theirs = scene.clone();
+        let reader = thread::spawn(move || {
+            bitmap::set(&theirs.1, 9);
+            ContextEntry::of(&theirs.0).expect("a whole entry").record_end_with::<S>(End::ShutDown);
+        });
+        if ContextEntry::of(&scene.0).expect("a whole entry").end() == End::ShutDown {
+            assert!(bitmap::marked_below(&scene.1, || 10).eq([9]), "{UNSCANNED}");
+        }
+        reader.join().expect("the reader");
+    }
+
+    const UNSCANNED: &str = "a skipped reader whose hazards are not checked";
     const EARLY: &str = "a living context without its id";
     const FOREIGN: &str = "a word of the next owner";
     const MIXED: &str = "a mixture of two enclaves";
@@ -333,11 +394,21 @@ mod models {
     struct WeakState;
     impl Strength for WeakState {
         const STATE: Ordering = Ordering::Relaxed;
+        const END: Ordering = Ordering::Relaxed;
     }
 
     struct NoFence;
     impl Strength for NoFence {
         fn claimed() {}
+    }
+
+    model! {
+        a_context_that_was_shut_down_is_marked {
+            edges: ["registry.orphans"],
+            claim: "a writer that skips the readers of a context that was shut down finds the context's mark",
+            scenes: [shutdown_and_writer::<Full>],
+            twins: ["the Release of the end": shutdown_and_writer::<WeakState> => UNSCANNED],
+        }
     }
 
     model! {

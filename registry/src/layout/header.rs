@@ -47,10 +47,9 @@ words! {
 
         /// The contexts that want to be woken for every change of the graph.
         pub(crate) watch: Bitmap,
-        /// The contexts that have left, but may still read samples.
-        pub(crate) leavers: Bitmap,
-        /// The contexts that may read samples of publishers to which they no longer subscribe.
-        pub(crate) holders: Bitmap,
+        /// The contexts that may read samples although no publisher finds a reader in them: they were shut down, or keep
+        /// payloads of a destroyed reader.
+        pub(crate) has_orphan_hazards: Bitmap,
         /// The context entries that are not free, which shortens the search for a free entry and for dead contexts. The
         /// process that has locked an entry's life byte sets the bit before it claims the entry, and clears the bit
         /// after it has freed the entry.

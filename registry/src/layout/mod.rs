@@ -32,6 +32,7 @@ mod word;
 mod words;
 mod writer_state;
 
+pub use context::End;
 pub(crate) use context::{ContextEntry, ContextState};
 pub(crate) use detail::{DetailWords, MAX_NAME, pack_detail};
 pub use dropped::{Dropped, Position};

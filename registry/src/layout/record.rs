@@ -1,6 +1,7 @@
 //! The record of a slot: when its node or endpoint has entered the graph, and how it has left. All times are of
 //! CLOCK_MONOTONIC.
 
+use super::context::End;
 use super::words::words;
 use crate::graph::entity::Kind;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -11,14 +12,13 @@ words! {
     pub(crate) struct Record {
         /// When the slot was filled, in ns.
         since: AtomicU64,
-        /// How the entity left the graph: `{ms:48 | unused:6 | succeeded:1 | died:1 | kind:8}`, or 0 until then. The
+        /// How the entity left the graph: `{ms:48 | end:8 | kind:8}`, or 0 until then. The
         /// word stays after the slot was freed, until another entity fills the slot.
         gone: AtomicU64,
     }
 }
 
-const DIED: u64 = 1 << 8;
-const SUCCEEDED: u64 = 1 << 9;
+const END_SHIFT: u32 = 8;
 const TIME_SHIFT: u32 = 16;
 
 /// How an entity left the graph.
@@ -27,10 +27,8 @@ pub struct Gone {
     /// When the entity left, in ms of CLOCK_MONOTONIC. If its process ended without a shutdown, this is when another
     /// process noticed that.
     pub at_ms: u64,
-    /// Whether the entity's process ended without a shutdown: it was killed, crashed, or simply exited.
-    pub died: bool,
-    /// Whether the process that ended without a shutdown has exited with status 0.
-    pub has_succeeded: bool,
+    /// How its context has ended. An entity that was deleted counts as shut down.
+    pub end: End,
     /// The kind of the entity. `None` while its slot is not free yet.
     pub(crate) kind: Option<Kind>,
 }
@@ -43,10 +41,9 @@ impl Record {
     }
 
     /// Records that the entity's process ended without a shutdown. The reaper calls this.
-    pub(crate) fn died(&self, now_ns: u64, has_succeeded: bool) {
+    pub(crate) fn died(&self, now_ns: u64, end: End) {
         if self.gone.load(Ordering::Relaxed) == 0 {
-            let status = if has_succeeded { SUCCEEDED } else { 0 };
-            self.gone.store(DIED | status | ms(now_ns), Ordering::Relaxed);
+            self.gone.store(pack(now_ns, end), Ordering::Relaxed);
         }
     }
 
@@ -54,7 +51,7 @@ impl Record {
     /// call.
     pub(crate) fn end(&self, kind: Option<Kind>, now_ns: u64) {
         let earlier = match self.gone.load(Ordering::Relaxed) {
-            0 => ms(now_ns),
+            0 => pack(now_ns, End::ShutDown),
             earlier => earlier & !0xff,
         };
         self.gone.store(earlier | kind.map_or(0, |kind| kind as u64), Ordering::Relaxed);
@@ -70,16 +67,15 @@ impl Record {
         let word = self.gone.load(Ordering::Relaxed);
         (word != 0).then(|| Gone {
             at_ms: word >> TIME_SHIFT,
-            died: word & DIED != 0,
-            has_succeeded: word & SUCCEEDED != 0,
+            end: End::of_word(word >> END_SHIFT & 0xff),
             kind: Kind::from_bits(word & 0xff),
         })
     }
 }
 
-/// A time in its position in the word `gone`.
-fn ms(ns: u64) -> u64 {
-    (ns / 1_000_000) << TIME_SHIFT
+/// The word `gone` without a kind.
+fn pack(ns: u64, end: End) -> u64 {
+    (ns / 1_000_000) << TIME_SHIFT | (end as u64) << END_SHIFT
 }
 
 #[cfg(all(test, not(loom)))]
@@ -93,14 +89,11 @@ mod tests {
         let record = Record::of(&words).expect("a whole record");
         record.begin(5);
         assert_eq!((record.since(), record.gone()), (5, None));
-        record.died(3_000_000, true);
+        record.died(3_000_000, End::Exited);
         record.end(Some(Kind::Publisher), 8_000_000);
-        assert_eq!(
-            record.gone(),
-            Some(Gone { at_ms: 3, died: true, has_succeeded: true, kind: Some(Kind::Publisher) })
-        );
+        assert_eq!(record.gone(), Some(Gone { at_ms: 3, end: End::Exited, kind: Some(Kind::Publisher) }));
         record.begin(1);
         record.end(Some(Kind::Node), 8_000_000);
-        assert_eq!(record.gone(), Some(Gone { at_ms: 8, died: false, has_succeeded: false, kind: Some(Kind::Node) }));
+        assert_eq!(record.gone(), Some(Gone { at_ms: 8, end: End::ShutDown, kind: Some(Kind::Node) }));
     }
 }

@@ -5,10 +5,9 @@ use crate::cleanup::reap::{Reaper, reaped};
 use crate::error::JoinError;
 use crate::graph::entity::{Registration, Side};
 use crate::graph::slots::Slots;
-use crate::layout::{CONTEXT_BATCH, ContextState, MAX_CONTEXTS, MAX_NAME, SlotState};
+use crate::layout::{CONTEXT_BATCH, ContextState, End, MAX_CONTEXTS, MAX_NAME, SlotState, bitmap};
 use crate::membership::clock::use_host_clock;
 use crate::membership::domain_files::{self, Arrival, JoinOptions};
-use crate::memory::hazards::HazardScan;
 use crate::memory::shortage::Unread;
 use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
@@ -84,24 +83,33 @@ impl Registry {
     /// Records that this context was shut down. If its process ends before the context leaves, its entities then count
     /// as deleted, not as killed. Takes no lock.
     ///
-    /// This sets the context's leaver bit, and increments the generation of each topic that it reads. The data writers
-    /// then search for their readers again and skip those of this context, but still check its hazards. If the process
-    /// dies before the increments, its reaper makes them.
+    /// This also increments the generation of each topic that the context reads. The data writers then search for their
+    /// readers again and skip those of this context, but still check its hazards. If the process dies before the
+    /// increments, its reaper makes them.
     pub fn record_shutdown(&self) {
-        HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
+        self.mark_shut_down();
         // Scan the directory, because the list of this context's slots would need a lock.
         for index in 0..self.map.slots() as u32 {
             let Some(word) = self.graph().word(index).filter(|word| word.is_readable()) else { continue };
             if word.kind().is_some_and(|kind| kind.side() == Side::DataReader) && self.owns(index) {
-                // ORDERING(registry.generation): a data writer that sees the new generation sees the bit.
+                // ORDERING(registry.generation): a data writer that sees the new generation sees the end.
                 increment_generation(self.map.readers_gen(word.topic()));
             }
         }
     }
 
+    /// If the process dies between the two stores, it counts as killed, and its reaper clears the bit.
+    fn mark_shut_down(&self) {
+        bitmap::set(&self.map.header().has_orphan_hazards, self.index.into());
+        crash_point!("registry.leave.orphans");
+        if let Some(entry) = self.entry() {
+            entry.record_end(End::ShutDown);
+        }
+    }
+
     /// Announces that this context is about to leave. From now on the graph does not show its entities.
     fn hide(&self) {
-        HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
+        self.mark_shut_down();
         crash_point!("registry.leave.marked");
         if let Some(entry) = self.entry() {
             entry.set(ContextState::Left, self.incarnation);
@@ -116,7 +124,7 @@ impl Registry {
             return;
         }
         if let Some(entry) = self.entry() {
-            entry.set_succeeded();
+            entry.record_end(End::Exited);
         }
     }
 
@@ -145,14 +153,14 @@ impl Registry {
             .filter(|&index| self.graph().word(index).is_some_and(|word| word.state() == Some(SlotState::Free)));
         // Among slots freed in the same millisecond, spare those of failed nodes that were just reported.
         let gone = |index| self.map.record(index).and_then(|record| record.gone());
-        let left_at = |&index: &u32| gone(index).map(|gone| (gone.at_ms, gone.died));
+        let left_at = |&index: &u32| gone(index).map(|gone| (gone.at_ms, gone.end != End::ShutDown));
         if let Some(index) = free.rev().min_by_key(left_at) {
             self.hint.store(index as usize, Ordering::Relaxed);
         }
         let Ok(slot) = self.slots().claim(&Registration::of_node(name, namespace)) else { return };
         self.count_death(slot.index);
         if let Some(record) = self.map.record(slot.index) {
-            record.died(Deadline::now().nanos(), false);
+            record.died(Deadline::now().nanos(), End::Failed);
         }
         self.slots().withdraw(slot);
     }
@@ -240,7 +248,7 @@ impl Drop for Registry {
         // the entry stays. It counts as dead once the lock file is closed, and another context reaps it later.
         if kept == 0 && files.unlink() {
             crash_point!("registry.drop.unlinked");
-            HazardScan::of(self.graph()).clear_leaver(index);
+            bitmap::clear(&self.map.header().has_orphan_hazards, index);
             self.free_entry(entry, index, self.incarnation);
         }
     }
@@ -250,7 +258,7 @@ impl Drop for Registry {
 mod tests {
     use super::*;
     use crate::error::ClaimError;
-    use crate::layout::{MAX_SLOTS, bitmap};
+    use crate::layout::MAX_SLOTS;
     use shoal_shm::segment::Access;
     use shoal_test_support::TempDir;
 

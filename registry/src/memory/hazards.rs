@@ -2,15 +2,15 @@
 //!
 //! Readers announce a chunk in the hazard words of their own context. A data writer checks the hazard words of the
 //! contexts of its matched readers. A context that has left has no endpoints through which writers could find it, but
-//! it may still hold a loan or be in the middle of a read. So a leaving context marks itself as a *leaver* before its
-//! slots are freed, and writers also check the hazards of all marked contexts. A context that keeps payloads after
-//! their reader was destroyed marks itself too.
+//! it may still hold a loan or be in the middle of a read. Such hazards are *orphans*. So a leaving context marks itself
+//! before its slots are freed, and writers also check the hazards of all marked contexts. A context that keeps payloads
+//! after their reader was destroyed marks itself too.
 
 use crate::graph::lookup::Graph;
 use crate::layout::bitmap;
 use shoal_shm::hazard;
 
-/// Reads the hazards of all contexts, and keeps the marks of the contexts that have left.
+/// Reads the hazards of all contexts.
 #[derive(Clone, Copy)]
 pub struct HazardScan<'a> {
     graph: Graph<'a>,
@@ -37,27 +37,10 @@ impl<'a> HazardScan<'a> {
     /// Whether the chunk is announced by a context that has left, or by a context that keeps payloads after their
     /// reader was destroyed.
     #[inline]
-    pub fn hazard_held_by_leaver(self, chunk: u64) -> bool {
+    pub fn orphan_hazard_held(self, chunk: u64) -> bool {
         let header = self.graph.map.header();
         // Contexts from `contexts_high` upwards were never used, so they have no hazards.
-        let mut marked = bitmap::marked_below([&header.leavers, &header.holders], || header.contexts_high());
+        let mut marked = bitmap::marked_below(&header.has_orphan_hazards, || header.contexts_high());
         marked.any(|ctx| self.hazard_held(ctx, chunk))
-    }
-
-    /// Marks a context as leaving: from now on writers read its hazards although it has no endpoints. Call this before
-    /// its slots are freed.
-    pub(crate) fn set_leaver(self, ctx: usize) {
-        bitmap::set(&self.graph.map.header().leavers, ctx);
-    }
-
-    /// Takes the marks of [`set_leaver`](Self::set_leaver) and [`keep_payloads`](crate::Registry::keep_payloads) away.
-    pub(crate) fn clear_leaver(self, ctx: usize) {
-        bitmap::clear(&self.graph.map.header().leavers, ctx);
-        bitmap::clear(&self.graph.map.header().holders, ctx);
-    }
-
-    #[inline]
-    pub(crate) fn is_leaver(self, ctx: u16) -> bool {
-        bitmap::is_marked(&self.graph.map.header().leavers, usize::from(ctx))
     }
 }

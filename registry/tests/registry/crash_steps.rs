@@ -144,6 +144,7 @@ fn a_process_killed_while_leaving_leaves_closed_and_dying_slots_to_the_next_swee
     let dying = Seen(2, 3, vec![(Publisher, Closed)]);
     leaves(&["registry.withdraw.dying", "registry.withdraw.announced"], &dying, true);
     // The killed process's node is still there.
+    leaves(&["registry.leave.orphans"], &Seen(2, 1, vec![]), false);
     leaves(&["registry.leave.marked", "registry.leave.left"], &Seen(2, 1, vec![]), false);
     let steps = ["registry.leave.slots", "registry.leave.unlocked", "registry.drop.unlinked"];
     leaves(&steps, &Seen(2, 0, vec![]), false);
@@ -252,7 +253,13 @@ fn a_reaper_that_dies_at_any_step_is_replaced_by_the_next() {
     let root = Root::new();
     let r = root.join();
     let s = reader(&r, 10);
-    let steps = ["registry.reap.dead", "registry.reap.cleared", "registry.reap.closed", "registry.reap.unlinked"];
+    let steps = [
+        "registry.reap.ended",
+        "registry.reap.dead",
+        "registry.reap.cleared",
+        "registry.reap.closed",
+        "registry.reap.unlinked",
+    ];
     at_every_step(&steps, |step| {
         let mut victim = start_peer(&root, "live");
         victim.hear().expect("ready");

@@ -23,7 +23,7 @@ fn a_departed_entity_can_be_named_until_its_slot_is_reused() {
     let departed = observer.departed();
     let (gone, detail) = (&departed[0].gone, &departed[0].detail);
     assert_eq!((detail.kind, detail.name.as_str(), detail.slot), (Kind::Publisher, "/t", s));
-    assert!(!gone.died && gone.at_ms >= stats.since / 1_000_000);
+    assert!(gone.end == End::ShutDown && gone.at_ms >= stats.since / 1_000_000);
     enter(&a, Kind::Subscription, "/u", 2);
     assert!(observer.departed().is_empty(), "the place is taken");
 }
@@ -37,5 +37,5 @@ fn a_killed_process_is_distinguished_from_one_that_shut_down() {
     peer.kill();
     stays.sweep_now();
     let departed = observer(&root).departed();
-    assert!(!departed.is_empty() && departed.iter().all(|departed| departed.gone.died), "{departed:?}");
+    assert!(!departed.is_empty() && departed.iter().all(|departed| departed.gone.end == End::Failed), "{departed:?}");
 }

@@ -558,7 +558,7 @@ impl Readers {
             checked = Some(reader.context);
             !again && registry.hazard_scan().hazard_held(reader.context, chunk)
         });
-        by_reader || self.is_read_by_user(chunk) || registry.hazard_scan().hazard_held_by_leaver(chunk)
+        by_reader || self.is_read_by_user(chunk) || registry.hazard_scan().orphan_hazard_held(chunk)
     }
 
     /// Whether the publisher's own user reads this chunk after sending it.

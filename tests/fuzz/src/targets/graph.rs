@@ -77,7 +77,7 @@ fn read_everything(registry: &Registry, input: &mut Input<'_>) {
         registry.graph().doorbell_of(context).map(|doorbell| doorbell.wake());
     }
     registry.hazard_scan().hazard_held_by_any(input.word());
-    registry.hazard_scan().hazard_held_by_leaver(input.word());
+    registry.hazard_scan().orphan_hazard_held(input.word());
     registry.graph().usage();
 }
 

@@ -9,7 +9,7 @@ use crate::diagnosis::observe::{Domain, Endpoint, Host, TF_LISTENER, full_name};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, span};
 use shoal_bridge_core::member::ZENOH_NODE;
-use shoal_registry::{Detail, Kind};
+use shoal_registry::{Detail, End, Kind};
 use shoal_shm::futex::Deadline;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +46,7 @@ impl Ended {
         let destroyed = domain.snapshot.destroyed.iter().map(|detail| (detail, None, false));
         let departed = domain.departed.iter().map(|exited| {
             let ago = now.saturating_sub(exited.gone.at_ms.saturating_mul(1_000_000));
-            (&exited.detail, Some(ago), exited.gone.died && !exited.gone.has_succeeded)
+            (&exited.detail, Some(ago), exited.gone.end == End::Failed)
         });
         let mut all = Vec::new();
         for (detail, ago, died) in dead.chain(destroyed).chain(departed).filter(|(detail, ..)| is_wanted(detail)) {
@@ -138,7 +138,7 @@ pub fn restarts(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Findin
     // For each restarted node: the contexts of its dead predecessors. `gone` records how an entity left, if known.
     let mut deaths: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
     for (detail, gone) in ends.filter(|(detail, _)| !is_builtin(&detail.name) && !domain.snapshot.is_remote(detail)) {
-        if gone.is_some_and(|gone| !gone.died || gone.has_succeeded) {
+        if gone.is_some_and(|gone| gone.end != End::Failed) {
             continue;
         }
         // A death that no process has noticed yet has no timestamp. The successor's start time is used instead.

@@ -2,7 +2,7 @@
 
 use crate::machine::process::{FileId, Process};
 use shoal_bridge_core::member::{DDS_NODE, ZENOH_NODE};
-use shoal_registry::{ContextLife, ContextView, Detail, Kind, Observer, SlotId, SlotState, Usage};
+use shoal_registry::{ContextLife, ContextView, Detail, End, Kind, Observer, SlotId, SlotState, Usage};
 use shoal_rmw::tools::remote_identity;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::fs::MetadataExt;
@@ -86,7 +86,8 @@ impl Snapshot {
         };
         let live = slots.iter().filter(in_graph).cloned().collect();
         let ended = slots.iter().filter(|d| owner(d).is_none_or(|life| life == ContextLife::Dead));
-        let has_died = |d: &Detail| observer.stats(d).and_then(|stats| stats.gone).is_some_and(|gone| gone.died);
+        let has_died =
+            |d: &Detail| observer.stats(d).and_then(|stats| stats.gone).is_some_and(|gone| gone.end != End::ShutDown);
         let (destroyed, dead) = ended.cloned().partition(|d| d.state == SlotState::Closed && !has_died(d));
         let registry = FileId::of(observer.registry_file());
         let mut snapshot = Snapshot {
