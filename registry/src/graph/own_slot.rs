@@ -7,8 +7,7 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::layout::{Dropped, HotCell, Position, Word};
 use crate::matching::hot_qos::{
-    ARRAYS, ASKS_PROGRESS, ArrayUse, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, Interest,
-    JOURNALED, KEYED, LIMITED, WAITS,
+    ARRAYS, ASKS_PROGRESS, ArrayUse, BOUNDED, COPY, DAYS, FILTER, INTEREST, Interest, JOURNALED, KEYED, WAITS,
 };
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
@@ -163,27 +162,6 @@ impl<'a> OwnSlot<'a> {
     /// request.
     pub fn ask_for_copies(self, asked: bool) {
         self.set_flag(COPY, asked);
-    }
-
-    /// Records for evictors whether a publisher of this context keeps samples for other computers, and whether it keeps
-    /// its first samples for a follower. Call this before the samples are offered.
-    pub fn set_kept_flags(self, has_backlog: bool, has_first_samples: bool) {
-        let current = self.hot().map(HotCell::qos);
-        if current.is_some_and(|it| it.has_backlog() == has_backlog && it.has_first_samples() == has_first_samples) {
-            return;
-        }
-        self.set_flag(BACKLOG, has_backlog);
-        self.set_flag(FIRST_SAMPLES, has_first_samples);
-    }
-
-    /// Records for evictors that this publisher keeps at most `samples` samples for late joiners. No ordering is
-    /// needed: with an outdated limit, an evictor only keeps a sample longer, or evicts one that late joiners then
-    /// count as lost.
-    pub fn limit_history(self, samples: u32) {
-        if let Some(writer) = self.registry.map.writer(self.slot.index) {
-            self.if_owned(|_| writer.history.store(samples.into(), Ordering::Relaxed));
-            self.set_flag(LIMITED, true);
-        }
     }
 
     /// Finishes a local publisher's stream after its last committed sample. The caller then notifies the readers, as

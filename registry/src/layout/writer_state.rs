@@ -3,6 +3,7 @@
 
 use super::hot::HotCell;
 use super::words::words;
+use crate::memory::retention::WriterFacts;
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::{ending, read_ahead};
 
@@ -27,8 +28,8 @@ words! {
         broken: AtomicU64,
         /// The descriptor of a publisher's key table.
         pub(crate) key_table: AtomicU64,
-        /// How many samples a publisher keeps for late joiners, if it has limited them.
-        pub(crate) history: AtomicU64,
+        /// The [`WriterFacts`] by which it has decided on its newest sample.
+        facts: AtomicU64,
         proxy_losses: ProxyLosses,
 
         /// Where a publisher's days have ended.
@@ -68,6 +69,22 @@ impl WriterState {
     pub fn last_assertion(&self) -> u64 {
         // ORDERING(liveliness.assert): Acquire; pairs with `assert_alive`.
         self.asserted.load(Ordering::Acquire)
+    }
+
+    /// Stores the facts for evictors and reapers. Call this before a sample is offered: an evictor reads the offers
+    /// first, so the facts that it finds are at least as new as the samples that it can evict.
+    #[inline]
+    pub fn set_facts(&self, facts: &WriterFacts) {
+        let word = facts.pack();
+        // Peers read this cache line, so it stays in their caches.
+        if self.facts.load(Ordering::Relaxed) != word {
+            self.facts.store(word, Ordering::Relaxed);
+        }
+    }
+
+    /// The stored facts. They have no backlog, and a work queue has no items in them.
+    pub fn facts(&self, has_ended: bool) -> WriterFacts {
+        WriterFacts::unpack(self.facts.load(Ordering::Relaxed), has_ended)
     }
 
     /// Counts a sample that was dropped because shared memory was short.

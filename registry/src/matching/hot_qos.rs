@@ -86,21 +86,12 @@ pub(crate) const REMOTE: u64 = 1 << 24;
 /// A publisher sets this bit while it has no memory for readers to borrow more of its samples. Readers then copy them.
 pub(crate) const COPY: u64 = 1 << 25;
 
-/// A publisher sets this bit while it keeps samples for subscriptions on other computers. Only evictors read it.
-pub(crate) const BACKLOG: u64 = 1 << 26;
-
-/// A publisher sets this bit while it keeps its first samples for a follower. Only evictors read it.
-pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
-
 /// A publisher sets this bit before its first sample if it has a [key table](crate::Graph::key_table).
 pub(crate) const KEYED: u64 = 1 << 28;
 
 /// A subscription sets this bit while it has a content filter. It acknowledges the samples that its filter has seen,
 /// and publishers keep all later samples, even beyond its depth.
 pub(crate) const FILTER: u64 = 1 << 29;
-
-/// A publisher sets this bit once it has [limited its history](crate::OwnSlot::limit_history).
-pub(crate) const LIMITED: u64 = 1 << 30;
 
 /// The bit of the packed word that stands for [`Qos::is_lenient`].
 const LENIENT: u64 = 1 << 31;
@@ -254,18 +245,6 @@ impl HotQos {
     #[inline]
     pub fn asks_for_copies(self) -> bool {
         self.0 & COPY != 0
-    }
-
-    /// Whether the publisher kept samples for subscriptions on other computers at its last send.
-    #[inline]
-    pub fn has_backlog(self) -> bool {
-        self.0 & BACKLOG != 0
-    }
-
-    /// Whether the publisher kept its first samples for a follower at its last send.
-    #[inline]
-    pub fn has_first_samples(self) -> bool {
-        self.0 & FIRST_SAMPLES != 0
     }
 
     /// Whether the detail slot contains a finite deadline.

@@ -13,7 +13,7 @@ use crate::matching::hash::TopicHash;
 use crate::matching::peer_search::{Search, Timing};
 use crate::matching::qos::qos_compatible;
 use crate::memory::followers::Followers;
-use crate::memory::retention::{ReaderFacts, SampleKind, WriterFacts, retention};
+use crate::memory::retention::{ReaderFacts, retention};
 use crate::wakeup::waker::Waker;
 use shoal_shm::sync::{AtomicU64, Ordering, fence};
 use shoal_shm::{crash_point, ring, unread};
@@ -65,9 +65,7 @@ impl<'a> Lingering<'a> {
     /// Calls `f` for each reader that is behind this data writer, and whose history has room for one of its samples.
     fn for_each_wanting_reader(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
         let Some(hot) = self.graph.map.hot(index) else { return };
-        let kind = if word.kind() == Some(Kind::Publisher) { SampleKind::Messages } else { SampleKind::Calls };
-        let writer =
-            WriterFacts { kind, history: 0, backlog: 0, keeps_all: false, is_lossless: false, has_ended: true };
+        let Some(writer) = self.graph.map.writer(index).map(|it| it.facts(true)) else { return };
         // Count the newer closed data writers, each of which takes at least one place in a reader's history. A keyed
         // publisher is never replaced, because newer ones might have other keys.
         let count_newer =

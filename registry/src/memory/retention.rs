@@ -42,7 +42,7 @@ pub enum SampleKind {
 }
 
 /// What the rule needs to know of a data writer.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WriterFacts {
     /// What its samples are.
     pub kind: SampleKind,
@@ -56,6 +56,10 @@ pub struct WriterFacts {
     pub is_lossless: bool,
     /// It was destroyed, or its process has ended.
     pub has_ended: bool,
+    /// A part of the backlog is for subscriptions on other computers.
+    pub awaits_bridge: bool,
+    /// A part of the backlog is for a follower that has yet to subscribe.
+    pub awaits_follower: bool,
 }
 
 impl WriterFacts {
@@ -63,6 +67,42 @@ impl WriterFacts {
     #[inline]
     pub fn has_history(&self) -> bool {
         self.history > 0 && self.kind == SampleKind::Messages
+    }
+
+    /// The word in which other processes find these facts:
+    /// `{history:32 | unused:26 | awaits_follower:1 | awaits_bridge:1 | is_lossless:1 | keeps_all:1 | kind:2}`. It lacks
+    /// the backlog and the number of items, which change with each sample.
+    #[inline]
+    pub(crate) fn pack(&self) -> u64 {
+        let kind = match self.kind {
+            SampleKind::Calls => 0,
+            SampleKind::Messages => 1,
+            SampleKind::Journaled => 2,
+            SampleKind::Items(_) => 3,
+        };
+        // Late joiners find the history of a journal on disk.
+        let history = if self.has_history() { self.history } else { 0 };
+        kind | u64::from(self.keeps_all) << 2
+            | u64::from(self.is_lossless) << 3
+            | u64::from(self.awaits_bridge) << 4
+            | u64::from(self.awaits_follower) << 5
+            | u64::from(history) << 32
+    }
+
+    /// A service stores no facts, so the word 0 stands for calls.
+    pub(crate) fn unpack(word: u64, has_ended: bool) -> Self {
+        let bit = |number: u32| word >> number & 1 != 0;
+        let kinds = [SampleKind::Calls, SampleKind::Messages, SampleKind::Journaled, SampleKind::Items(0)];
+        Self {
+            kind: kinds[(word & 3) as usize],
+            history: (word >> 32) as u32,
+            backlog: 0,
+            keeps_all: bit(2),
+            is_lossless: bit(3),
+            has_ended,
+            awaits_bridge: bit(4),
+            awaits_follower: bit(5),
+        }
     }
 }
 
@@ -185,6 +225,8 @@ mod tests {
         keeps_all: false,
         is_lossless: false,
         has_ended: false,
+        awaits_bridge: false,
+        awaits_follower: false,
     };
     const LATCHED: WriterFacts = WriterFacts { history: 3, ..PLAIN };
     const LOSSLESS: WriterFacts = WriterFacts { keeps_all: true, is_lossless: true, ..PLAIN };
@@ -228,6 +270,21 @@ mod tests {
         ];
         for (case, writer, reader, counts) in table {
             assert_eq!(retention(&writer, &reader), Retention(counts), "{case}");
+        }
+    }
+
+    #[test]
+    fn other_processes_read_the_facts_that_a_data_writer_has_stored() {
+        let kinds = [SampleKind::Calls, SampleKind::Journaled, SampleKind::Items(0)];
+        let flags = [
+            WriterFacts { history: u32::MAX, ..PLAIN },
+            WriterFacts { keeps_all: true, ..PLAIN },
+            WriterFacts { is_lossless: true, ..PLAIN },
+            WriterFacts { awaits_bridge: true, ..PLAIN },
+            WriterFacts { awaits_follower: true, ..PLAIN },
+        ];
+        for facts in kinds.map(|kind| WriterFacts { kind, ..LOSSLESS }).into_iter().chain(flags) {
+            assert_eq!(WriterFacts::unpack(facts.pack(), false), facts);
         }
     }
 

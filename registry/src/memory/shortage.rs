@@ -4,11 +4,10 @@
 //! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
 //! one more message.
 
-use crate::graph::entity::{Kind, SlotId};
+use crate::graph::entity::Kind;
 use crate::layout::MAX_CONTEXTS;
 use crate::layout::bitmap;
 use crate::liveness::{LivenessProbe, REAPERS_BYTE};
-use crate::matching::hot_qos::LIMITED;
 use crate::matching::qos::{History, Reliability};
 use crate::registry::Registry;
 use shoal_shm::offer::EVICTOR_BITS;
@@ -76,14 +75,6 @@ impl<'a> Shortage<'a> {
     /// call.
     pub fn has_other_reaper(self) -> bool {
         self.registry.lock.is_held_by_another(REAPERS_BYTE).unwrap_or(false)
-    }
-
-    /// The most samples that a publisher keeps for late joiners, if it has called
-    /// [`limit_history`](crate::OwnSlot::limit_history).
-    pub fn history_limit(self, s: SlotId) -> Option<u32> {
-        let is_limited = self.registry.map.hot(s.index)?.qos().0 & LIMITED != 0;
-        let word = &self.registry.map.writer(s.index)?.history;
-        is_limited.then(|| word.load(Ordering::Relaxed) as u32)
     }
 
     /// Whether this is a client, or a publisher whose QoS lets samples be lost: one that is not both reliable and

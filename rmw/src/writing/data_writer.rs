@@ -151,6 +151,8 @@ impl DataWriter {
                 keeps_all: info.qos.history == History::KeepAll,
                 is_lossless: info.is_lossless(),
                 has_ended: false,
+                awaits_bridge: false,
+                awaits_follower: false,
             },
             is_history_limited: false,
             finished: false,
@@ -158,7 +160,9 @@ impl DataWriter {
             asks_progress: false,
             acknowledged: 0,
         };
-        Self { context: context.clone(), own_slot: KnownSlot::new(info.slot), info, state: EndpointLock::new(state) }
+        let own_slot = KnownSlot::new(info.slot);
+        context.registry().slot_words().writer(&own_slot).set_facts(&state.facts);
+        Self { context: context.clone(), own_slot, info, state: EndpointLock::new(state) }
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {
@@ -396,16 +400,15 @@ impl DataWriter {
         let mut facts = state.facts;
         let WriterState { decisions, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
         let (context, info) = (&self.context, &self.info);
-        // `backlog` samples stay for readers that are about to join, and for those on other computers.
-        let backlog = readers.backlog(context, info, writer, size, budget.share());
+        readers.count_backlog(&mut facts, context, info, writer, size, budget.share());
+        self.shared_state().set_facts(&facts);
         if let Some(window) = rules.queue_window {
             facts.kind = SampleKind::Items(writer.head() - *acknowledged);
             readers.decide_wanted(&facts, 1);
-            let window = WindowRules { min_samples: backlog.max(window as u32), ..WindowRules::default() };
+            let window = WindowRules { min_samples: facts.backlog.max(window) as u32, ..WindowRules::default() };
             *decisions = Decisions { generation: None, window, has_hooks: true };
             return;
         }
-        facts.backlog = backlog.into();
         if info.readers == Kind::Service && readers.deepest() == 0 {
             // A service that restarts may ask for the requests that were sent while it was gone.
             facts.backlog = kept(info.qos.history, info.qos.depth).into();
@@ -481,7 +484,8 @@ impl DataWriter {
             let state = &mut *self.state.lock();
             state.facts.history = samples.min(kept(self.info.qos.history, self.info.qos.depth));
             state.is_history_limited = true;
-            self.context.registry().own(self.info.slot).limit_history(state.facts.history);
+            let (shared, history) = (self.shared_state(), state.facts.history);
+            shared.set_facts(&WriterFacts { history, ..shared.facts(false) });
         }
     }
 

@@ -286,23 +286,25 @@ impl Readers {
         !self.expected.is_empty()
     }
 
-    /// How many samples the expected and the remote readers claim, including the next one of `size` bytes. They stay
-    /// regardless of the marks. Also sets the flags that tell evictors of these claims.
-    pub(crate) fn backlog(
+    /// Enters into `facts` how many samples the expected and the remote readers claim, including the next one of `size`
+    /// bytes. They stay regardless of the marks.
+    pub(crate) fn count_backlog(
         &mut self,
+        facts: &mut WriterFacts,
         context: &Context,
         info: &WriterInfo,
         ring: &Writer,
         size: usize,
         share: u64,
-    ) -> u32 {
+    ) {
         self.review_expected();
         let (first_samples, mut in_transit) = self.expected.samples(ring, size, share);
         for reader in self.list.iter_mut().filter(|reader| reader.remote.is_some()) {
             in_transit = in_transit.max(reader.claimed(context, info, ring, size, share));
         }
-        context.registry().own(info.slot).set_kept_flags(in_transit > 0, first_samples > 0);
-        in_transit.max(first_samples)
+        facts.awaits_bridge = in_transit > 0;
+        facts.awaits_follower = first_samples > 0;
+        facts.backlog = in_transit.max(first_samples).into();
     }
 
     /// Whether the samples up to `target` have arrived on the computers of all reliable remote readers. Those readers

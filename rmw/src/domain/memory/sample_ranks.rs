@@ -9,15 +9,15 @@
 use std::collections::HashMap;
 
 use shoal_registry::{
-    Detail, Durability, Found, History, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability, Retention, SampleKind,
-    SlotId, SlotState, TopicHash, WriterFacts, retention,
+    Detail, Found, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability, Retention, SampleKind, SlotId, SlotState,
+    TopicHash, WriterFacts, retention,
 };
 use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
 use shoal_shm::ring;
 
 use crate::domain::extensions::work_queue;
-use crate::domain::matching::{self, is_lossless};
+use crate::domain::matching;
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key, wants_unread};
 use crate::values::clock::{FOLLOWER_TIMEOUT, mono_ns};
@@ -173,9 +173,9 @@ impl<'a> SampleRanker<'a> {
             kept = kept.and(retention(&writer, &facts.in_shortage(depth, block_len, self.total_bytes)));
         });
         // Keep all samples as expendable for a reliable remote reader that is behind. Also do so if the sender kept
-        // samples for such a reader at its last send (`has_backlog`) and the reader is gone: its bridge may restart.
-        let awaits_bridge = || cell.qos().has_backlog() && !has_remote && !writer.has_ended;
-        if is_remote_behind || awaits_bridge() {
+        // samples for such a reader at its last send and the reader is gone: its bridge may restart.
+        let awaits_bridge = writer.awaits_bridge && !has_remote && !writer.has_ended;
+        if is_remote_behind || awaits_bridge {
             kept = kept.with(Rank::Expendable, u64::MAX);
         }
         let has_lifespan = reader_kind == Kind::Subscription && cell.qos().has_lifespan();
@@ -184,7 +184,7 @@ impl<'a> SampleRanker<'a> {
             kept,
             head,
             lifespan,
-            awaits_follower: cell.qos().has_first_samples(),
+            awaits_follower: writer.awaits_follower,
             has_readers,
             has_ended: writer.has_ended,
         })
@@ -192,27 +192,13 @@ impl<'a> SampleRanker<'a> {
 
     /// The sender's inputs to [`retention`]. `None`: the table of its work queue cannot be read.
     fn writer_facts(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
-        let kind = match work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
-            Some(items) => SampleKind::Items(head.saturating_sub(items.done_up_to(0, head))),
-            None if sender.kind == Kind::Client => SampleKind::Calls,
-            None if cell.qos().is_journaled() => SampleKind::Journaled,
-            None => SampleKind::Messages,
-        };
-        // Late joiners find the history of a journal on disk.
-        let is_latched = kind == SampleKind::Messages && sender.qos.durability == Durability::TransientLocal;
-        let history = self
-            .registry
-            .shortage()
-            .history_limit(sender.slot)
-            .unwrap_or(matching::kept(sender.qos.history, sender.qos.depth));
-        Some(WriterFacts {
-            kind,
-            history: if is_latched { history } else { 0 },
-            backlog: 0,
-            keeps_all: sender.qos.history == History::KeepAll,
-            is_lossless: is_lossless(&sender.qos),
-            has_ended: sender.state == SlotState::Closed,
-        })
+        let mut facts = self.registry.graph().writer(sender.slot.index)?.facts(sender.state == SlotState::Closed);
+        if let SampleKind::Items(unacknowledged) = &mut facts.kind {
+            // Without a table, the queue has ended and promises nothing.
+            let items = work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()?;
+            *unacknowledged = items.map_or(0, |items| head.saturating_sub(items.done_up_to(0, head)));
+        }
+        Some(facts)
     }
 
     /// The last sample that a reader no longer needs, if it reports that.
