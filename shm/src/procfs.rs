@@ -4,7 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use procfs_core::FromRead;
-use procfs_core::process::{self, Status};
+use procfs_core::process;
+pub use procfs_core::process::Status;
 
 /// Reads a file that has names in it, and replaces what is not UTF-8. The kernel prints paths as they are, and cuts the
 /// name of a process or thread after 15 bytes, also inside a letter.

@@ -6,7 +6,7 @@
 use std::fs::{read_dir, read_link};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use shoal_shm::procfs;
+use shoal_shm::procfs::{self, Status};
 
 /// The number of a thread in `/proc`. It differs from `gettid` where `/proc` belongs to another PID namespace.
 pub(super) type ThreadId = u32;
@@ -41,11 +41,10 @@ pub(super) struct ThreadSnapshot {
 /// wait on a condition variable, because it may be the thread that ROS starts in every process to flush the log file.
 pub(super) fn user_threads(early: &[ThreadId]) -> Vec<ThreadSnapshot> {
     let snapshot = |id: ThreadId| {
-        let status = procfs::read(path(id, "status")).ok()?;
-        let name = field(&status, "Name:")?;
+        let status = status_of(id)?;
         let sleep = sleep_of(id);
         let may_flush_logs = early.contains(&id) && matches!(sleep, None | Some(Sleep::ForThreadOrTimeout));
-        if name.starts_with("shoal-") || may_flush_logs {
+        if status.name.starts_with("shoal-") || may_flush_logs {
             return None;
         }
         Some(ThreadSnapshot { id, switches: switches(&status)?, sleep })
@@ -78,7 +77,7 @@ pub(super) fn all_asleep() -> Option<Vec<(ThreadId, Sleep)>> {
 
 /// The context switches of each other thread. `None`: a thread is awake, or `/proc` cannot be read.
 fn switch_counts() -> Option<Vec<(ThreadId, u64)>> {
-    let count = |id| Some((id, switches_if_asleep(&procfs::read(path(id, "status")).ok()?)?));
+    let count = |id| Some((id, switches_if_asleep(&status_of(id)?)?));
     other_threads()?.into_iter().map(count).collect()
 }
 
@@ -88,18 +87,17 @@ pub(super) fn other_threads() -> Option<Vec<ThreadId>> {
     ids.filter(|id| *id != Some(this_thread())).collect()
 }
 
-fn field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
-    status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim)
+fn status_of(id: ThreadId) -> Option<Status> {
+    procfs::parse(path(id, "status"))
 }
 
-fn switches(status: &str) -> Option<u64> {
-    let count = |name| field(status, name)?.parse::<u64>().ok();
-    Some(count("voluntary_ctxt_switches:")? + count("nonvoluntary_ctxt_switches:")?)
+fn switches(status: &Status) -> Option<u64> {
+    Some(status.voluntary_ctxt_switches? + status.nonvoluntary_ctxt_switches?)
 }
 
-fn switches_if_asleep(status: &str) -> Option<u64> {
+fn switches_if_asleep(status: &Status) -> Option<u64> {
     // A main thread that has ended before the other threads stays as a zombie.
-    let is_asleep = field(status, "State:")?.starts_with(['S', 'Z']);
+    let is_asleep = status.state.starts_with(['S', 'Z']);
     if !is_asleep {
         return None;
     }
@@ -157,7 +155,7 @@ mod tests {
         for (id, sleep) in expected {
             until("the thread sleeps as expected", || sleep_of(id) == Some(sleep));
         }
-        let own = procfs::read(path(this_thread(), "status")).expect("the own status");
+        let own = status_of(this_thread()).expect("the own status");
         assert_eq!((switches_if_asleep(&own), sleep_in("running")), (None, None));
     }
 }
