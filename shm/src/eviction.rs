@@ -3,12 +3,12 @@
 use crate::crash_point;
 use crate::offer::{self, Entry, EvictableBlock, Full, MAX_FILES, entry_at};
 use crate::ring::{self, ChunkRef};
-use crate::segment::{DomainDir, Segment};
+use crate::segment::{ContextFile, DomainDir, Segment};
 
 /// One file of a context's table of offers. Each entry of the table describes one block.
 pub struct Offers {
-    /// The context's id, as it is written in the names of its files.
-    context: String,
+    /// The context's id.
+    context: u64,
     /// The context's index in the registry, which is part of the chunk ids in hazard words.
     index: u16,
     file: Segment,
@@ -18,9 +18,8 @@ impl Offers {
     /// Opens the files of the context with this index and id. Most contexts have none.
     pub fn of(dir: &DomainDir, index: u16, id: u64) -> impl Iterator<Item = Offers> + '_ {
         (0..MAX_FILES).map_while(move |number| {
-            let context = format!("{id:016x}");
-            let file = Segment::open_rw(dir, &offer::file_name(&context, number), offer::file_len(number)).ok()?;
-            Some(Offers { context, index, file })
+            let file = Segment::open_rw(dir, &ContextFile::Offers(number).name(id), offer::file_len(number)).ok()?;
+            Some(Offers { context: id, index, file })
         })
     }
 
@@ -64,7 +63,7 @@ impl Offers {
         is_held: impl Fn(u64) -> bool,
     ) -> Option<()> {
         // Everything that can fail comes before the claim.
-        let open = |segment: u16| Segment::open_to_evict(dir, &format!("{}.{segment}", self.context));
+        let open = |segment: u16| Segment::open_to_evict(dir, &ContextFile::Segment(segment).name(self.context));
         let (entry, chunk, segment) = (self.entry(number)?, self.chunk_id(offer)?, open(offer.block.segment)?);
         let region;
         let mut slot = None;

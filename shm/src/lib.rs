@@ -20,6 +20,7 @@
 
 pub mod arena;
 pub mod background;
+pub mod bits;
 pub mod crash;
 pub mod credit;
 pub mod doorbell;

@@ -17,8 +17,8 @@ use shoal_shm::eviction::Offers;
 use shoal_shm::hazard;
 use shoal_shm::offer::EvictableBlock;
 use shoal_shm::ring::ChunkRef;
+use shoal_shm::segment::ContextFile;
 use shoal_shm::sync::{Ordering, fence};
-use shoal_shm::timeline;
 
 /// A segment of up to this many bytes is just unlinked: releasing its pages first is not worth the system calls.
 const SMALL_SEGMENT: u64 = 128 << 10;
@@ -34,10 +34,6 @@ pub(crate) struct ContextFiles<'a> {
 impl<'a> ContextFiles<'a> {
     pub(crate) fn of(registry: &'a Registry, ctx: u16, id: u64) -> Self {
         Self { registry, ctx, id }
-    }
-
-    fn prefix(self) -> String {
-        format!("{:016x}.", self.id)
     }
 
     /// Frees the large blocks that no reader holds, except the samples of the data writers in the slots `except`.
@@ -69,14 +65,14 @@ impl<'a> ContextFiles<'a> {
 
     /// Removes the timeline of a context that has ended, and whose other files may have to stay.
     pub(crate) fn unlink_timeline(self) {
-        let _ = self.registry.dir.unlink(&timeline::file_name(self.id));
+        let _ = self.registry.dir.unlink(&ContextFile::Timeline.name(self.id));
     }
 
     /// Frees and unlinks the files of a context that has no slots any more. If this returns false, the context's entry
     /// must stay, so that the next reaper tries again.
     pub(crate) fn unlink(self) -> bool {
         self.empty_segments(SMALL_SEGMENT);
-        let prefix = self.prefix();
+        let prefix = ContextFile::prefix(self.id);
         self.registry.dir.remove_files(|name| name.starts_with(&prefix))
     }
 
@@ -92,7 +88,7 @@ impl<'a> ContextFiles<'a> {
         let is_held = |segment| {
             tables().any(|entry| hazard::scan_for(entry.hazards(), |id| ChunkRef::is_id_in(id, self.ctx, segment)))
         };
-        let prefix = self.prefix();
+        let prefix = ContextFile::prefix(self.id);
         let segment = |name: &str| name.strip_prefix(&prefix)?.parse::<u16>().ok();
         // A segment with a held message cannot be emptied as a whole, so free the other large blocks one by one.
         if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, self.ctx))) {
@@ -121,6 +117,6 @@ impl<'a> ContextFiles<'a> {
     }
 
     pub(crate) fn bytes(self) -> u64 {
-        self.registry.dir.bytes_of_files(&self.prefix())
+        self.registry.dir.bytes_of_files(&ContextFile::prefix(self.id))
     }
 }

@@ -8,7 +8,6 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Detail, Usage};
 use crate::graph::topic_index::{MAX_LIST, TopicIndex};
-use crate::layout::bitmap::bits;
 use crate::layout::{
     BLOCK, ContextEntry, ContextState, DetailWords, End, HotCell, Map, ReaderState, SlotState, Word, WriterState,
     generation_index, seqlock,
@@ -16,6 +15,7 @@ use crate::layout::{
 use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::FLAG_REMOTE;
 use crate::matching::qos::Qos;
+use shoal_shm::bits::bits;
 use shoal_shm::doorbell::Doorbells;
 use shoal_shm::ring;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -161,8 +161,8 @@ impl<'a> Graph<'a> {
         match_key: u64,
         f: &mut dyn FnMut(Found<'_>),
     ) {
-        for class in bits(classes, 0) {
-            let cells = self.map.cells((class.into()..self.map.slots()).step_by(64));
+        for class in bits(classes) {
+            let cells = self.map.cells((class.trailing_zeros() as usize..self.map.slots()).step_by(64));
             self.visit_each(cells, kind, topic, match_key, f);
         }
     }

@@ -3,6 +3,7 @@
 //! The memory orders serve `has_orphan_hazards`. A leaving context sets its bit before it frees its slots. So a writer
 //! that finds the slots gone also finds the bit, and still checks that context's hazards.
 
+use shoal_shm::bits::bits;
 use shoal_shm::sync::{AtomicU64, Ordering, fence};
 
 pub(crate) fn bit_of(words: &[AtomicU64], ctx: usize) -> Option<(&AtomicU64, u64)> {
@@ -36,12 +37,12 @@ pub(crate) fn clear(words: &[AtomicU64], ctx: usize) {
 /// The contexts whose bit is set.
 #[inline]
 pub(crate) fn members(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
-    words.iter().enumerate().flat_map(|(i, word)| bits(word.load(Ordering::Relaxed), i))
+    words.iter().enumerate().flat_map(|(i, word)| contexts_in(word.load(Ordering::Relaxed), i))
 }
 
 /// The contexts whose bit is not set.
 pub(crate) fn others(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
-    words.iter().enumerate().flat_map(|(i, word)| bits(!word.load(Ordering::Relaxed), i))
+    words.iter().enumerate().flat_map(|(i, word)| contexts_in(!word.load(Ordering::Relaxed), i))
 }
 
 /// The contexts whose bit is set. Starts with an Acquire fence: if the caller has seen a context's slots freed, it sees
@@ -61,12 +62,8 @@ fn marked_with(words: &[AtomicU64], high: impl FnOnce() -> usize, fence: fn()) -
 
 /// The contexts of the bits that are set in word `i` of a bitmap.
 #[inline]
-pub(crate) fn bits(mut word: u64, i: usize) -> impl Iterator<Item = u16> {
-    std::iter::from_fn(move || {
-        let bit = (word != 0).then(|| word.trailing_zeros())?;
-        word &= word - 1;
-        Some((i * 64 + bit as usize) as u16)
-    })
+fn contexts_in(word: u64, i: usize) -> impl Iterator<Item = u16> {
+    bits(word).map(move |bit| (i * 64 + bit.trailing_zeros() as usize) as u16)
 }
 
 #[cfg(test)]

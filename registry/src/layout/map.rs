@@ -19,7 +19,7 @@ use super::writer_state::WriterState;
 use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;
 use shoal_shm::ring::RingDesc;
-use shoal_shm::segment::{CreateError, Segment, View, has_lost_pages};
+use shoal_shm::segment::{ContextFile, CreateError, Segment, View, has_lost_pages};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::timeline::Timeline;
 use shoal_shm::turn::TurnCell;
@@ -120,7 +120,7 @@ impl Map {
         let descriptors = [self.hot(index).map(HotCell::ring), self.reader(index).map(ReaderState::ack_table)];
         descriptors.into_iter().flatten().any(|descriptor| {
             segment(descriptor).is_some_and(|number| {
-                is_missing(&format!("{owner:016x}.{number}")) && segment(descriptor) == Some(number)
+                is_missing(&ContextFile::Segment(number).name(owner)) && segment(descriptor) == Some(number)
             })
         })
     }

@@ -9,9 +9,8 @@
 
 use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
-use crate::removed_files::recovery::KEEPER;
 use shoal_shm::background;
-use shoal_shm::segment::{Access, receive_files, reopen, send_files};
+use shoal_shm::segment::{Access, ContextFile, receive_files, reopen, send_files};
 use std::fs::File;
 use std::io;
 use std::os::fd::AsFd;
@@ -46,7 +45,7 @@ impl<'a> Keeper<'a> {
     }
 
     fn socket_name(self) -> String {
-        format!("{:016x}{KEEPER}", self.registry.id)
+        ContextFile::Keeper.name(self.registry.id)
     }
 
     /// The keeper's socket, which is created again if somebody has removed it.

@@ -9,7 +9,7 @@ use crate::layout::Words;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN};
 use crate::removed_files::beacon;
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{DomainDir, Segment, receive_files, send_files};
+use shoal_shm::segment::{ContextFile, DomainDir, Segment, receive_files, send_files};
 use std::collections::BTreeSet;
 use std::fs::{File, Metadata, OpenOptions, read_dir, read_link};
 use std::io::ErrorKind;
@@ -19,8 +19,6 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// The ending of the name of a keeper's socket.
-pub(crate) const KEEPER: &str = ".keeper";
 /// How long to wait for an answer of a keeper, whose process may be stopped.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the beacon of a killed process may outlast its other locks.
@@ -68,7 +66,7 @@ pub(crate) fn find(path: &Path, dir: Option<&DomainDir>) -> Survivors {
 /// Sends each keeper one end of a socket pair, and returns the first answer.
 fn ask_keepers(dir: &DomainDir) -> Option<Files> {
     let (ours, theirs) = UnixStream::pair().ok()?;
-    for name in dir.names().ok()?.iter().filter(|name| name.ends_with(KEEPER)) {
+    for name in dir.names().ok()?.iter().filter(|name| name.ends_with(ContextFile::KEEPER)) {
         // The socket of a killed process refuses the request.
         let _ = dir.connect(name).and_then(|keeper| send_files(keeper, [theirs.as_fd()]));
     }

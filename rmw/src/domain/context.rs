@@ -14,7 +14,7 @@ use shoal_registry::{
 };
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::futex::Deadline;
-use shoal_shm::segment::{DomainDir, Space};
+use shoal_shm::segment::{ContextFile, DomainDir, Space};
 use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
@@ -145,8 +145,7 @@ impl Context {
             registry.start_keeper();
         }
         let advertisement = Advertisement::new(&registry, &join, name);
-        let prefix = format!("{:016x}", registry.context_id());
-        let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
+        let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), registry.context_id())));
         Ok(Arc::new(Self {
             peers: Arc::new(Peers::of_member(&registry)),
             read_ahead,
@@ -333,7 +332,7 @@ impl Context {
     /// # Errors
     /// An I/O error, usually because shared memory is full.
     pub fn write_note(&self, name: &str, bytes: &[u8]) -> std::io::Result<()> {
-        self.dir().replace(&notes::file(self.id(), name), bytes)
+        self.dir().replace(&ContextFile::Note(name).name(self.id()), bytes)
     }
 
     /// Which samples each subscription of the domain wants (its [`Demand`]), by GID. The graph's change counter moves

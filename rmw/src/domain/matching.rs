@@ -12,10 +12,10 @@ use shoal_registry::{
     TopicHash, qos_compatible, set_distribution,
 };
 use shoal_shm::lock::ForkSafe;
-use shoal_shm::segment::DomainDir;
+use shoal_shm::segment::{ContextFile, DomainDir};
 use shoal_shm::wait::Scheduling;
 
-use crate::domain::notes::{file, read_note};
+use crate::domain::notes::read_note;
 
 /// Registration flag of a subscription that takes no samples of its own context.
 pub(crate) const FLAG_IGNORE_LOCAL: u64 = 1;
@@ -195,7 +195,7 @@ fn write_own_note(dir: &DomainDir, own: &Detail) -> Option<TypeModel> {
     let _writing = FIND_TYPE.lock();
     if definition_in_note(dir, own).is_none() {
         // Ignore a failure: the peer's warning then just cannot name the differing field.
-        let _ = dir.replace(&file(own.ctx_id, &note_name(own)), model.to_lines().as_bytes());
+        let _ = dir.replace(&ContextFile::Note(&note_name(own)).name(own.ctx_id), model.to_lines().as_bytes());
     }
     Some(model)
 }

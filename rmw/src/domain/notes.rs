@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::io::Read;
 
 use shoal_registry::{Gid, Kind, Registry, SlotId, gid};
-use shoal_shm::segment::DomainDir;
+use shoal_shm::segment::{ContextFile, DomainDir};
 
 use crate::values::options::Demand;
 
@@ -18,14 +18,10 @@ const DEMAND: &str = "wish";
 /// The most bytes that are read of a note.
 const MAX_NOTE_LEN: u64 = 16 << 20;
 
-pub(crate) fn file(context: u64, name: &str) -> String {
-    format!("{context:016x}.{name}")
-}
-
 /// Reads a note of a context. `None` if the context has no note of this name.
 pub fn read_note(dir: &DomainDir, context: u64, name: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
-    dir.open_to_read(&file(context, name)).ok()?.take(MAX_NOTE_LEN).read_to_end(&mut bytes).ok()?;
+    dir.open_to_read(&ContextFile::Note(name).name(context)).ok()?.take(MAX_NOTE_LEN).read_to_end(&mut bytes).ok()?;
     Some(bytes)
 }
 
@@ -44,7 +40,7 @@ pub(crate) fn read_demands(dir: &DomainDir) -> HashMap<Gid, Demand> {
 /// Publishes for the bridges which samples a subscription of this context wants. `None` means every sample.
 pub(crate) fn write_demand(registry: &Registry, slot: SlotId, demand: Option<&Demand>) {
     let Some(hot) = registry.graph().hot(slot.index) else { return };
-    let file = file(registry.context_id(), &format!("{DEMAND}{}", hot.owner().1));
+    let file = ContextFile::Note(&format!("{DEMAND}{}", hot.owner().1)).name(registry.context_id());
     let bytes = demand.and_then(|demand| postcard::to_vec(demand).ok());
     if bytes.is_none_or(|bytes| registry.dir().replace(&file, &bytes).is_err()) {
         // Remove the old note. Its outdated filter would make bridges drop samples that the subscription wants now.

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use shoal_registry::{Gid, Kind, KnownSlot, Registry, SERVICE_DEPTH, SlotId, SlotState};
+use shoal_shm::bits::bits;
 use shoal_shm::responses::find_head;
 use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 use shoal_shm::sync::Mutex;
@@ -20,7 +21,6 @@ use crate::domain::losses::{LossCause, Losses};
 use crate::domain::matching::Channel;
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::class_bit;
-use crate::reading::data_reader::sources::bits;
 use crate::reading::hazard::LazyHazard;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};

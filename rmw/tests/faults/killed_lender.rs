@@ -62,7 +62,7 @@ fn a_held_message_does_not_change_after_its_publisher_was_killed_and_cleaned_up(
 /// nothing is left to read. Then the domain has only the files that all contexts share, and the reader's timeline.
 fn clean_up(domain: usize, subscription: &Subscription) {
     let mut looks = 0;
-    let own = shoal_shm::timeline::file_name(subscription.context().id());
+    let own = shoal_shm::segment::ContextFile::Timeline.name(subscription.context().id());
     while files(domain).iter().any(|name| name.contains('.') && *name != own) {
         drop(context(domain));
         assert!(!subscription.has_data());

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 /// How long a block that was given to [`Arena::free_later`] keeps its content.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// An allocator over the segment files `<prefix>.<n>`, or over heap memory. An arena is not `Sync`: callers protect it
+/// An allocator over a context's segment files, or over heap memory. An arena is not `Sync`: callers protect it
 /// with a lock.
 ///
 /// In a forked child the arena refuses to allocate, and does not touch the parent's files.
@@ -39,9 +39,9 @@ pub struct Arena {
 }
 
 impl Arena {
-    /// An arena over the files `<prefix>.0`, `<prefix>.1`, … in `dir`. The first allocation creates the first file.
-    pub fn new(dir: Arc<DomainDir>, prefix: String) -> Arena {
-        Arena::with_backing(Backing::files(dir, prefix))
+    /// An arena over the segment files of a context in `dir`. The first allocation creates the first file.
+    pub fn new(dir: Arc<DomainDir>, context: u64) -> Arena {
+        Arena::with_backing(Backing::files(dir, context))
     }
 
     /// An arena over heap memory, for tests and models.

@@ -3,7 +3,7 @@
 use super::error::AllocError;
 use super::ranges::Range;
 use crate::offer;
-use crate::segment::{DomainDir, Segment};
+use crate::segment::{ContextFile, DomainDir, Segment};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(super) enum Backing {
     Files {
         dir: Arc<DomainDir>,
-        prefix: String,
+        context: u64,
     },
     /// `left`: bytes that may still be reserved.
     Heap {
@@ -22,8 +22,8 @@ pub(super) enum Backing {
 }
 
 impl Backing {
-    pub(super) fn files(dir: Arc<DomainDir>, prefix: String) -> Backing {
-        Backing::Files { dir, prefix }
+    pub(super) fn files(dir: Arc<DomainDir>, context: u64) -> Backing {
+        Backing::Files { dir, context }
     }
 
     pub(super) fn heap(budget: u64) -> Backing {
@@ -39,8 +39,8 @@ impl Backing {
     pub(super) fn create(&mut self, number: u16, len: u64) -> Result<Segment, AllocError> {
         let bytes = usize::try_from(len).map_err(|_| AllocError::TooLarge { asked: len, most: usize::MAX as u64 })?;
         match self {
-            Backing::Files { dir, prefix } => {
-                let name = format!("{prefix}.{number}");
+            Backing::Files { dir, context } => {
+                let name = ContextFile::Segment(number).name(*context);
                 check_space(dir, &name, len)?;
                 Ok(Segment::create(dir, &name, bytes)?)
             }
@@ -53,15 +53,15 @@ impl Backing {
 
     /// Creates a file for the table of [offers](crate::offer). `None` for heap memory, or if that fails.
     pub(super) fn create_offers(&self, number: usize) -> Option<Segment> {
-        let Backing::Files { dir, prefix } = self else { return None };
-        Segment::create_shared(dir, &offer::file_name(prefix, number), offer::file_len(number)).ok()
+        let Backing::Files { dir, context } = self else { return None };
+        Segment::create_shared(dir, &ContextFile::Offers(number).name(*context), offer::file_len(number)).ok()
     }
 
     /// Unlinks a segment. The kernel frees its pages when no process has it mapped any more.
     pub(super) fn remove(&mut self, number: u16) {
-        if let Backing::Files { dir, prefix } = self {
+        if let Backing::Files { dir, context } = self {
             // If the unlink fails, another process considered this process dead and has already unlinked the segment.
-            let _ = dir.unlink(&format!("{prefix}.{number}"));
+            let _ = dir.unlink(&ContextFile::Segment(number).name(*context));
         }
     }
 
@@ -69,7 +69,9 @@ impl Backing {
     pub(super) fn fill(&mut self, number: u16, segment: &Segment, hole: Range) -> Result<(), AllocError> {
         match self {
             Backing::Heap { left } => return spend(left, hole.len()),
-            Backing::Files { dir, prefix } => check_space(dir, &format!("{prefix}.{number}"), hole.len())?,
+            Backing::Files { dir, context } => {
+                check_space(dir, &ContextFile::Segment(number).name(*context), hole.len())?
+            }
         }
         let filled = segment.reserve_pages(hole.start as usize, hole.len() as usize);
         if filled.is_err() {

@@ -94,20 +94,20 @@ fn impossible_sizes_are_refused() {
 fn in_a_forked_child_the_arena_refuses_and_leaves_the_files() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    let mut arena = Arena::new(dir.clone(), "c0ffee".into());
+    let mut arena = Arena::new(dir.clone(), 0xc0ffee);
     let block = arena.alloc(8 << 20).unwrap();
     arena.generation = arena.generation.wrapping_sub(1); // As in a forked child, which is newer than the arena.
     assert!(matches!(arena.alloc(1), Err(AllocError::Forked)));
     arena.free(block);
     arena.trim();
-    assert_eq!(dir.names().unwrap(), ["c0ffee.0"]);
+    assert_eq!(dir.names().unwrap(), ["0000000000c0ffee.0"]);
 }
 
 #[test]
 fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    let mut arena = Arena::new(dir.clone(), "c0ffee".into());
+    let mut arena = Arena::new(dir.clone(), 0xc0ffee);
     let small = arena.alloc(64).unwrap();
     let large = arena.alloc(8 << 20).unwrap();
     assert_eq!((small.segment, large.segment), (0, 1));
@@ -116,7 +116,7 @@ fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
     arena.free(large);
     arena.tidy();
     assert_eq!(arena.reserved_bytes(), FIRST_SEGMENT);
-    assert_eq!(dir.names().unwrap(), ["c0ffee.0"]);
+    assert_eq!(dir.names().unwrap(), ["0000000000c0ffee.0"]);
     assert_eq!(arena.alloc(8 << 20).unwrap().segment, 2);
 }
 
@@ -124,15 +124,15 @@ fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
 fn what_is_given_back_is_free_at_once_though_a_reader_has_it_open() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    let mut arena = Arena::new(dir.clone(), "c0ffee".into());
+    let mut arena = Arena::new(dir.clone(), 0xc0ffee);
     arena.alloc(64).unwrap();
     let large = arena.alloc(8 << 20).unwrap();
-    let reader = std::fs::File::open(dir.path_of("c0ffee.1")).unwrap();
-    let view = View::open(&dir, "c0ffee.1").unwrap();
+    let reader = std::fs::File::open(dir.path_of("0000000000c0ffee.1")).unwrap();
+    let view = View::open(&dir, "0000000000c0ffee.1").unwrap();
     assert!(reader.metadata().unwrap().blocks() > 0);
     arena.free(large);
     arena.trim();
-    assert_eq!(dir.names().unwrap(), ["c0ffee.0"]);
+    assert_eq!(dir.names().unwrap(), ["0000000000c0ffee.0"]);
     assert_eq!(reader.metadata().unwrap().blocks(), 0);
     // Read every mapped page, as the kernel does when the reader's process locks its memory.
     assert!(view.words(0, view.len() / 8).unwrap().iter().all(|word| word.load(Ordering::Relaxed) == 0));
@@ -320,7 +320,7 @@ proptest! {
     fn random_operations_on_files(ops in prop::collection::vec(op(), 1..150)) {
         let scratch = TempDir::in_shared_memory();
         let dir = domain(&scratch);
-        compare(Arena::new(dir, "c0ffee".into()), ops);
+        compare(Arena::new(dir, 0xc0ffee), ops);
     }
 }
 
@@ -329,7 +329,7 @@ fn fill_a_small_file_system() {
     let root = TempDir::in_shared_memory();
     mount("tmpfs", &root, 0, "size=1m").expect("a tmpfs");
     let dir = domain(&root);
-    let mut arena = Arena::new(dir.clone(), "c0ffee".into());
+    let mut arena = Arena::new(dir.clone(), 0xc0ffee);
     let fill_up = |arena: &mut Arena| {
         let mut blocks = Vec::new();
         let refused = loop {

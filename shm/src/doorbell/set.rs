@@ -11,6 +11,7 @@
 //! waiter sees the work.
 
 use super::word::Doorbell;
+use crate::bits::bits;
 use crate::sync::{AtomicU32, Ordering, fence};
 use std::sync::atomic::AtomicU8;
 
@@ -74,10 +75,9 @@ impl<'a> Doorbells<'a> {
     /// its work, executed `fence(SeqCst)`, and then read `mask`.
     #[inline]
     pub fn wake_mask(&self, mask: u16) -> bool {
-        let (mut left, mut woke) = (mask, false);
-        while left != 0 {
-            woke |= self.at(DoorbellId(left.trailing_zeros() as u8)).wake_after_fence();
-            left &= left - 1;
+        let mut woke = false;
+        for bit in bits(mask.into()) {
+            woke |= self.at(DoorbellId(bit.trailing_zeros() as u8)).wake_after_fence();
         }
         woke
     }

@@ -62,11 +62,6 @@ const EMPTY: u64 = 5;
 /// The number that identifies an evictor has this many bits.
 pub const EVICTOR_BITS: u32 = 29;
 
-/// The name of a context's file of entries with this number.
-pub(crate) fn file_name(context: &str, number: usize) -> String {
-    format!("{context}.offers{number}")
-}
-
 /// The length of that file in bytes. Each file has four times as many entries as the one before.
 pub(crate) fn file_len(number: usize) -> usize {
     4096 << (2 * number)

@@ -14,6 +14,7 @@
 //! Start at `dir`, which has [`DomainDir`], and then read `owned` and `view`.
 
 mod access;
+mod context_file;
 mod dir;
 mod error;
 mod fault;
@@ -28,6 +29,7 @@ pub(crate) mod tests;
 mod view;
 
 pub use access::Access;
+pub use context_file::ContextFile;
 pub use dir::{DomainDir, mount_namespace};
 pub use error::{CreateError, DirError, OpenError, REMOVED, with_remedy};
 pub use fault::has_lost_pages;

@@ -16,4 +16,4 @@ mod writer;
 
 pub use event::{Event, Stall, Step};
 pub use reader::{NewEvents, TimelineReader};
-pub use writer::{Timeline, file_name};
+pub use writer::Timeline;

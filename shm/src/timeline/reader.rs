@@ -4,9 +4,9 @@
 
 use super::event::{Event, Stall};
 use super::lane::{Lane, WORDS};
-use super::writer::{LANE_BYTES, MAX_LANES, file_name};
+use super::writer::{LANE_BYTES, MAX_LANES};
 use crate::futex::Deadline;
-use crate::segment::{DomainDir, View};
+use crate::segment::{ContextFile, DomainDir, View};
 
 /// Follows the timeline of one context.
 #[derive(Default)]
@@ -34,7 +34,7 @@ pub struct NewEvents {
 impl TimelineReader {
     /// Maps the file of the context with this id, with the lanes that it has now.
     pub fn open(&mut self, dir: &DomainDir, context: u64) {
-        self.view = View::open(dir, &file_name(context)).ok();
+        self.view = View::open(dir, &ContextFile::Timeline.name(context)).ok();
         let lanes = self.view.as_ref().map_or(0, |view| view.len() / LANE_BYTES);
         self.next.resize(lanes.min(MAX_LANES), 0);
     }

@@ -12,7 +12,7 @@ use super::event::{Event, Step};
 use super::lane::{Lane, WORDS};
 use crate::futex::Deadline;
 use crate::segment::sys::page_size;
-use crate::segment::{CreateError, DomainDir, Segment};
+use crate::segment::{ContextFile, CreateError, DomainDir, Segment};
 use crate::sync::AtomicU64;
 
 /// Further threads of a context record nothing.
@@ -20,11 +20,6 @@ pub(super) const MAX_LANES: usize = 128;
 pub(super) const LANE_BYTES: usize = WORDS * 8;
 /// A flag in [`Entry::owner`]. No handle has this bit. It stays set if there was no memory for the lane.
 const NO_LANE: usize = 1;
-
-/// The name of the file with the timeline of a context.
-pub fn file_name(context: u64) -> String {
-    format!("{context:016x}.timeline")
-}
 
 /// The timeline of a context. It records nothing until it has a [file](Self::create_file).
 #[derive(Debug)]
@@ -55,7 +50,7 @@ impl Timeline {
     /// The same as for [`Segment::create`].
     pub fn create_file(&self, dir: &DomainDir, context: u64) -> Result<(), CreateError> {
         let len = (MAX_LANES * LANE_BYTES).next_multiple_of(page_size());
-        let file = Segment::create_growing_to_read(dir, &file_name(context), len)?;
+        let file = Segment::create_growing_to_read(dir, &ContextFile::Timeline.name(context), len)?;
         self.file.get_or_init(|| file);
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 
 use shoal_shm::ring::MAX_SEQUENCE;
-use shoal_shm::segment::{DomainDir, OpenError};
+use shoal_shm::segment::{ContextFile, DomainDir, OpenError};
 
 use crate::values::error::{Error, Result};
 
@@ -22,16 +22,12 @@ pub(crate) struct Notice {
 /// The most bytes that are read of a notice. No valid path is this long.
 const MAX_NOTICE_BYTES: u64 = 8192;
 
-fn name(context: u64, endpoint: u32) -> String {
-    format!("{context:016x}.journal{endpoint}")
-}
-
 impl Notice {
     /// Writes the notice of a publisher of this context. Subscriptions read the notice once the publisher has set its
     /// journal flag. If the process dies before that, the process that cleans up after it removes the notice, half
     /// written or not, with the context's other files.
     pub(crate) fn write(&self, dir: &DomainDir, context: u64, endpoint: u32) -> Result<()> {
-        let name = name(context, endpoint);
+        let name = ContextFile::Journal(endpoint).name(context);
         let path = self.folder.as_os_str().as_bytes();
         let bytes = [&self.journal.to_le_bytes(), &self.base.to_le_bytes(), path].concat();
         let written = dir.create_new(&name).and_then(|mut file| file.write_all(&bytes));
@@ -48,7 +44,7 @@ impl Notice {
     /// this process has no file descriptor or memory left, so a later attempt may succeed.
     pub(crate) fn read(dir: &DomainDir, context: u64, endpoint: u32) -> io::Result<Option<Notice>> {
         let mut bytes = Vec::new();
-        let read = match dir.open_to_read(&name(context, endpoint)) {
+        let read = match dir.open_to_read(&ContextFile::Journal(endpoint).name(context)) {
             Ok(file) => file.take(MAX_NOTICE_BYTES).read_to_end(&mut bytes),
             Err(OpenError::Io { source, .. }) => Err(source),
             Err(_) => return Ok(None),
@@ -75,7 +71,7 @@ pub(crate) fn is_shortage(error: &io::Error) -> bool {
 }
 
 pub(crate) fn remove(dir: &DomainDir, context: u64, endpoint: u32) {
-    let _ = dir.unlink(&name(context, endpoint));
+    let _ = dir.unlink(&ContextFile::Journal(endpoint).name(context));
 }
 
 #[cfg(test)]
@@ -97,7 +93,7 @@ mod tests {
         let no_journal = [&[0; 8][..], &whole[8..]].concat();
         let far = [&whole[..8], &[0xff; 8], b"/a"].concat();
         for damaged in [&whole[..0], &whole[..12], &whole[..16], &no_journal, &far] {
-            std::fs::write(dir.path_of(&name(1, 3)), damaged).expect("there is room");
+            std::fs::write(dir.path_of(&ContextFile::Journal(3).name(1)), damaged).expect("there is room");
             assert_eq!(Notice::read(&dir, 1, 3).expect("a file is left"), None, "{damaged:?}");
         }
     }

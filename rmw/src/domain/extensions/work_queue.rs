@@ -5,18 +5,13 @@
 use std::time::Duration;
 
 use shoal_registry::KEEP_ALL_DEPTH;
-use shoal_shm::segment::DomainDir;
+use shoal_shm::segment::{ContextFile, DomainDir};
 use shoal_shm::work_cell::{MAX_ITEMS, Table, TableError};
 
 use crate::values::error::{Error, Result};
 
 // A KEEP_ALL reader must have room for the most items that a queue can have in flight, or items could be lost.
 const _: () = assert!(MAX_ITEMS <= KEEP_ALL_DEPTH);
-
-/// The name of the file with the states of one publisher's items.
-fn name(context: u64, endpoint: u32) -> String {
-    format!("{context:016x}.queue{endpoint}")
-}
 
 /// Makes the table of a publisher of this context.
 ///
@@ -33,7 +28,7 @@ pub(crate) fn create(dir: &DomainDir, context: u64, endpoint: u32, window: usize
             Duration::from_millis(u32::MAX.into())
         ))
     })?;
-    Table::create(dir, &name(context, endpoint), items, milliseconds)
+    Table::create(dir, &ContextFile::Queue(endpoint).name(context), items, milliseconds)
         .map_err(|error| Error::Other(format!("cannot create the table of a work queue: {error}")))
 }
 
@@ -42,12 +37,12 @@ pub(crate) fn create(dir: &DomainDir, context: u64, endpoint: u32, window: usize
 /// # Errors
 /// This process lacks the descriptors or memory to map the table, or the table is damaged.
 pub fn open(dir: &DomainDir, context: u64, endpoint: u32) -> Result<Option<Table>> {
-    Ok(Table::open(dir, &name(context, endpoint))?)
+    Ok(Table::open(dir, &ContextFile::Queue(endpoint).name(context))?)
 }
 
 /// Deletes the file of a table. Processes that have mapped the table can still use it.
 pub(crate) fn remove(dir: &DomainDir, context: u64, endpoint: u32) {
-    let _ = dir.unlink(&name(context, endpoint));
+    let _ = dir.unlink(&ContextFile::Queue(endpoint).name(context));
 }
 
 impl From<TableError> for Error {

@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use elsa::FrozenVec;
 use shoal_registry::Registry;
 use shoal_shm::ring::{Payload, Segments};
-use shoal_shm::segment::{DomainDir, OpenError, View, has_lost_pages};
+use shoal_shm::segment::{ContextFile, DomainDir, OpenError, View, has_lost_pages};
 use shoal_shm::sync::{AtomicU64, Mutex};
 
 use crate::values::error::{Error, Result};
@@ -49,7 +49,7 @@ impl Peers {
         }
         // Map without holding the lock, so that no reader waits while another reader maps. Two readers may then map the
         // same file.
-        let view = Arc::new(View::open(&self.dir, &file_of(context, segment))?);
+        let view = Arc::new(View::open(&self.dir, &ContextFile::Segment(segment).name(context))?);
         let mut open = self.open.lock();
         if open.len() == open.capacity() {
             // Remove the entries of mappings that are gone, but only when the table is full. Doing it for each new
@@ -74,7 +74,7 @@ impl LoanViews {
         if let Some(index) = self.0.iter().position(|known| (known.0, known.1) == (context, segment)) {
             return Some(&self.0[index].2);
         }
-        let view = Arc::new(View::open_to_edit(&peers.dir, &file_of(context, segment)).ok()?);
+        let view = Arc::new(View::open_to_edit(&peers.dir, &ContextFile::Segment(segment).name(context)).ok()?);
         if self.0.len() >= VIEWS_PER_PEER {
             self.0.remove(0);
         }
@@ -86,10 +86,6 @@ impl LoanViews {
     pub(crate) fn retain(&mut self, is_needed: impl Fn(u64) -> bool) {
         self.0.retain(|(context, ..)| is_needed(*context));
     }
-}
-
-fn file_of(context: u64, segment: u16) -> String {
-    format!("{context:016x}.{segment}")
 }
 
 /// One reader's mappings of one peer.
@@ -190,9 +186,10 @@ impl PeerMemory<'_> {
             Err(OpenError::Missing { .. }) => {
                 self.is_missing.set(true);
                 if let Some(registry) = &self.peers.registry {
-                    registry
-                        .file_check()
-                        .report_missing_segment(self.views.context, &file_of(self.views.context, segment));
+                    registry.file_check().report_missing_segment(
+                        self.views.context,
+                        &ContextFile::Segment(segment).name(self.views.context),
+                    );
                 }
                 return None;
             }
@@ -234,7 +231,7 @@ impl PeerMemory<'_> {
         {
             return Ok(());
         }
-        let path = self.peers.dir.path_of(&file_of(self.views.context, segment));
+        let path = self.peers.dir.path_of(&ContextFile::Segment(segment).name(self.views.context));
         Err(Error::Other(format!("{} was truncated while a message was read from it", path.display())))
     }
 

@@ -5,10 +5,10 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use shoal_registry::Gid;
-use shoal_shm::segment::DomainDir;
+use shoal_shm::segment::{ContextFile, DomainDir};
 
 use crate::domain::context::Context;
-use crate::domain::notes::{file, read_note};
+use crate::domain::notes::read_note;
 use crate::entities::publisher::Publisher;
 use crate::entities::subscription::Subscription;
 use crate::reading::loan::Holder;
@@ -94,7 +94,7 @@ impl Context {
         let (_, name) = location_of_note(endpoint);
         let is_written = note.is_some_and(|note| self.write_note(&name, note).is_ok());
         if !is_written {
-            let _ = self.dir().unlink(&file(self.id(), &name));
+            let _ = self.dir().unlink(&ContextFile::Note(&name).name(self.id()));
         }
         is_written
     }

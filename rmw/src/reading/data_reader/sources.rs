@@ -23,6 +23,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use shoal_registry::{Found, HotCell, KEEP_ALL_DEPTH, KnownSlot};
+use shoal_shm::bits::bits;
 
 use super::fate::Fate;
 use super::hooks::Hooks;
@@ -34,7 +35,7 @@ use fate_counts::SampleCounts;
 use list::{ScanResult, SourceList};
 use window::Window;
 
-pub(crate) use classes::{ALL_CLASSES, bits};
+pub(crate) use classes::ALL_CLASSES;
 pub(super) use source::{JournalLink, KeyCheck, SendTime, Source, SourceId, SourceStatus};
 pub(super) use window::Overflow;
 

@@ -15,6 +15,7 @@ use std::collections::BinaryHeap;
 use std::time::Instant;
 
 use shoal_registry::TakeCounts;
+use shoal_shm::bits::bits;
 use shoal_shm::ring::SlotMeta;
 use shoal_shm::sync::Ordering;
 use shoal_shm::unread;
@@ -26,7 +27,7 @@ use super::duplicates::DuplicateFilter;
 use super::fate::{Fate, LossCause};
 use super::hooks::Hooks;
 use super::samples::{ReadResult, Samples};
-use super::sources::{JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread, bits};
+use super::sources::{JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread};
 use super::streams::{HeldCredit, Streams};
 use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};

@@ -92,7 +92,7 @@ fn a_ring_on_an_arena_lives_and_closes() {
     lives_and_closes(Arena::heap());
     let scratch = TempDir::on_disk();
     let dir = DomainDir::open_or_create(&scratch, Access::Owner, "1").unwrap();
-    lives_and_closes(Arena::new(Arc::new(dir), "00000000000000aa".into()));
+    lives_and_closes(Arena::new(Arc::new(dir), 0xaa));
 }
 
 /// A reader reads slots without announcing them in a hazard word. If their pages had been released, and the file system

@@ -47,15 +47,3 @@ impl ActiveClasses {
         unread::finish(own.draining(), classes);
     }
 }
-
-/// The bits that are set in a mask, one at a time.
-pub(crate) fn bits(mut mask: u64) -> impl Iterator<Item = u64> {
-    std::iter::from_fn(move || {
-        if mask == 0 {
-            return None;
-        }
-        let bit = mask.isolate_lowest_one();
-        mask &= mask - 1;
-        Some(bit)
-    })
-}

@@ -2,10 +2,11 @@
 //! the samples that never reached the reader, because their ended data writer was freed or a bridge has lost them.
 //! A [`Source`] is the reader's record of one data writer or journal.
 
+use shoal_shm::bits::bits;
+
 use std::cell::Cell;
 use std::sync::Arc;
 
-use super::classes::bits;
 use super::list::SourceList;
 use super::source::Source;
 use super::window::Window;
