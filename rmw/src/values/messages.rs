@@ -210,13 +210,19 @@ pub(crate) enum Related {
     Relayed(Relayed),
     /// The sample is a response, and answers the request with this number.
     Request(i64),
-    /// The sample has an attachment. Only [`AttachmentHeader::of`] decodes that.
+    /// The sample has an attachment.
     Attachment(AttachmentHeader),
 }
 
-// The word of a relayed sample is `{RELAYED:1 | HISTORY:1 | origin:30 | sequence:32}`.
-const RELAYED: u64 = 1 << 63;
-const HISTORY: u64 = 1 << 62;
+// The highest bits of a sample's word are its tag. A word without a tag is a number in a journal, or 0.
+const ATTACHED: u64 = 1 << 61;
+const ATTACHED_ALONE: u64 = ATTACHED | 1 << 60;
+// Below these tags, the word is `{origin:30 | sequence:32}`.
+const RELAYED: u64 = 1 << 62;
+const HISTORY: u64 = 2 << 62;
+const EARLY: u64 = 3 << 62;
+
+const _: () = assert!(shoal_shm::ring::MAX_SEQUENCE <= ATTACHED);
 
 impl Related {
     #[inline(always)]
@@ -224,14 +230,18 @@ impl Related {
         match self {
             Self::Nothing => 0,
             Self::JournalNumber(number) => number,
-            Self::Relayed(Relayed { origin, sequence, is_history, .. }) => {
-                RELAYED
-                    | if is_history { HISTORY } else { 0 }
-                    | u64::from(origin & ORIGIN_MASK) << 32
-                    | u64::from(sequence)
+            Self::Relayed(Relayed { origin, sequence, is_history, is_early, .. }) => {
+                let tag = match (is_early, is_history) {
+                    (true, _) => EARLY,
+                    (false, true) => HISTORY,
+                    (false, false) => RELAYED,
+                };
+                tag | u64::from(origin & ORIGIN_MASK) << 32 | u64::from(sequence)
             }
             Self::Request(sequence) => sequence as u64,
-            Self::Attachment(header) => header.word(),
+            Self::Attachment(AttachmentHeader { len, has_message }) => {
+                u64::from(len) | if has_message { ATTACHED } else { ATTACHED_ALONE }
+            }
         }
     }
 
@@ -240,11 +250,15 @@ impl Related {
     pub(crate) fn of_sample(meta: &SlotMeta) -> Self {
         match meta.related {
             0 => Self::Nothing,
-            number @ 1..RELAYED => Self::JournalNumber(number),
+            number @ 1..ATTACHED => Self::JournalNumber(number),
+            word @ ATTACHED..RELAYED => {
+                Self::Attachment(AttachmentHeader { len: word as u32, has_message: word < ATTACHED_ALONE })
+            }
             word => Self::Relayed(Relayed {
                 origin: (word >> 32) as u32 & ORIGIN_MASK,
                 sequence: word as u32,
-                is_history: word & HISTORY != 0,
+                is_history: (HISTORY..EARLY).contains(&word),
+                is_early: word >= EARLY,
                 source_timestamp: meta.source_timestamp,
             }),
         }
@@ -269,38 +283,16 @@ pub struct Relayed {
     pub sequence: u32,
     /// Only subscriptions that ask for history get the message.
     pub is_history: bool,
+    /// This is an early copy. When the network has lost a message, reliable subscriptions get the following ones only
+    /// after it. Best-effort subscriptions take the early copy instead, if they already know this origin.
+    pub is_early: bool,
     /// When the original publisher sent it, in nanoseconds since 1970.
     pub source_timestamp: i64,
 }
 
-impl Relayed {
-    /// Marks this as an early copy. When the network has lost a message, reliable subscriptions get the following ones
-    /// only after it. Best-effort subscriptions take the early copy instead, if they already know this origin.
-    ///
-    /// The copy looks like the history of another origin, so the volatile reliable subscriptions skip it.
-    #[must_use]
-    pub fn as_early_copy(self) -> Self {
-        Self { origin: !self.origin & ORIGIN_MASK, is_history: true, ..self }
-    }
-
-    /// The message of which this would be the [early copy](Self::as_early_copy).
-    pub(crate) fn original(self) -> Option<Self> {
-        self.is_history.then_some(Self { origin: !self.origin & ORIGIN_MASK, is_history: false, ..self })
-    }
-}
-
-// The upper half of the word of a sample with an attachment. The lower half is the attachment's length.
-const AFTER_MESSAGE: u32 = 1 << 31;
-const ALONE: u32 = 1 << 30;
-
 /// Describes the attachment of a sample: bytes after its message, or instead of its message, for the readers that ask
-/// for them.
-///
-/// The word [`SlotMeta::related`] announces an attachment. It is encoded so that readers that know nothing of
-/// attachments still behave correctly:
-/// - With a message, the word looks like that of a relayed sample, which readers ignore unless the publisher is a
-///   bridge. The attachment is beyond the size in the slot, so they get exactly the message.
-/// - Without a message, the word looks like a number in a journal that does not exist. They count the sample as lost.
+/// for them. The attachment is beyond the size in the slot, so other readers get exactly the message. They count a
+/// sample without a message as lost.
 #[derive(Clone, Copy)]
 pub(crate) struct AttachmentHeader {
     pub(crate) len: u32,
@@ -308,15 +300,9 @@ pub(crate) struct AttachmentHeader {
 }
 
 impl AttachmentHeader {
-    pub(crate) fn word(self) -> u64 {
-        u64::from(if self.has_message { AFTER_MESSAGE } else { ALONE }) << 32 | u64::from(self.len)
-    }
-
-    /// Decodes the word of a sample whose publisher is no bridge.
     pub(crate) fn of(meta: &SlotMeta) -> Option<Self> {
-        let kind = (meta.related >> 32) as u32;
-        let header = Self { len: meta.related as u32, has_message: kind == AFTER_MESSAGE };
-        matches!(kind, AFTER_MESSAGE | ALONE).then_some(header)
+        let Related::Attachment(header) = Related::of_sample(meta) else { return None };
+        Some(header)
     }
 }
 

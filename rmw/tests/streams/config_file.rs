@@ -210,7 +210,13 @@ impl Outgoing for MarkedAsHistory {
     }
 
     fn relayed(&self) -> Option<Relayed> {
-        Some(Relayed { origin: 9, sequence: self.0.into(), is_history: true, source_timestamp: self.1 })
+        Some(Relayed {
+            origin: 9,
+            sequence: self.0.into(),
+            is_history: true,
+            is_early: false,
+            source_timestamp: self.1,
+        })
     }
 }
 

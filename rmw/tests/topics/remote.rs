@@ -38,7 +38,7 @@ impl Outgoing for Passed {
 }
 
 fn pass(publisher: &Publisher, origin: u32, sequence: u32, is_history: bool) {
-    let relayed = Relayed { origin, sequence, is_history, source_timestamp: 77 };
+    let relayed = Relayed { origin, sequence, is_history, is_early: false, source_timestamp: 77 };
     publisher.publish(&Passed(relayed, Duration::ZERO)).expect("publishing works");
 }
 
@@ -218,7 +218,7 @@ fn a_message_that_arrives_expired_does_not_hide_the_history_before_it() {
         let writer = publisher(&remote(&context), "/map", qos);
         let reader = subscription(&node(&context, "r"), "/map", latched(7));
         for sequence in 1..=10 {
-            let relayed = Relayed { origin: 9, sequence, is_history: false, source_timestamp: 77 };
+            let relayed = Relayed { origin: 9, sequence, is_history: false, is_early: false, source_timestamp: 77 };
             let age = if sequence == 6 { LIFESPAN } else { Duration::ZERO };
             writer.publish(&Passed(relayed, age)).expect("publishing works");
         }

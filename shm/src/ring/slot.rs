@@ -9,8 +9,8 @@ pub const HEADER: usize = 48;
 pub(super) const HEADER_WORDS: usize = HEADER / 8;
 /// The longest inline body in words.
 pub(super) const MAX_INLINE_WORDS: usize = (MAX_STRIDE - HEADER) / 8;
-/// All sequence numbers are below this, so that a state word has room for a sequence number and two flags.
-pub const MAX_SEQUENCE: u64 = 1 << 62;
+/// All sequence numbers are below this, so that a word has room for a sequence number and three flags.
+pub const MAX_SEQUENCE: u64 = 1 << 61;
 
 const WRITING: u64 = 1;
 const RETIRED: u64 = 1 << 63;

@@ -4,7 +4,7 @@
 //! second time, from a new local publisher. The reader skips the messages that it has taken before.
 //!
 //! While a bridge waits for a lost message, it publishes later ones twice: at once as [early
-//! copies](Relayed::as_early_copy), and again in order. Best-effort readers take the early copy, and reliable ones the
+//! copies](Relayed::is_early), and again in order. Best-effort readers take the early copy, and reliable ones the
 //! other. All samples that a reader skips in these ways are *copies*, and do not count against its depth or bounds.
 //! The other samples are *wanted*. A `Fate` is the reason under which the reader counts a sample that it moves past.
 //!
@@ -98,11 +98,10 @@ impl DuplicateFilter {
     /// The fate of a copy, or `None` if the reader wants the sample. `previous` tracks the last wanted sample across
     /// the calls of one scan, so that duplicates among unread samples are found too.
     fn fate_if_copy(&self, setup: &ReaderSetup, meta: &SlotMeta, previous: &mut Option<Relayed>) -> Option<Fate> {
-        let Related::Relayed(marked) = Related::of_sample(meta) else { return None };
-        // Skip an early copy in a reliable reader, and history in a reader that wants none.
-        let original = self.early_copy(marked);
-        let is_for_others = original.is_some() && setup.qos.reliability != Reliability::BestEffort;
-        let message = original.unwrap_or(marked);
+        let Related::Relayed(message) = Related::of_sample(meta) else { return None };
+        // Skip an early copy in a reliable reader or before the origin is known, and history in a reader that wants none.
+        let is_for_others = message.is_early
+            && (setup.qos.reliability != Reliability::BestEffort || self.last_of(message.origin).is_none());
         let is_older = message.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < setup.joined_at;
         if is_for_others || (is_older && setup.start == Start::Now) {
             return Some(Fate::NotExpected);
@@ -231,9 +230,8 @@ impl DuplicateFilter {
     #[cold]
     #[inline(never)]
     fn record_slow(&mut self, sources: &mut Sources, index: usize, meta: &SlotMeta) {
-        let Related::Relayed(marked) = Related::of_sample(meta) else { return };
-        let early = self.early_copy(marked);
-        let relayed @ Relayed { origin, sequence, .. } = early.unwrap_or(marked);
+        let Related::Relayed(relayed) = Related::of_sample(meta) else { return };
+        let Relayed { origin, sequence, is_early, .. } = relayed;
         // Never move the remembered number back. A filter sees a message before the user takes it, and may have seen
         // later messages by then.
         if self.has(&relayed) {
@@ -242,7 +240,7 @@ impl DuplicateFilter {
         let replaced = sources.counts.fates().replaced;
         if sources.setup.qos.reliability == Reliability::BestEffort {
             let gap = self.last_of(origin).map(|last| u64::from(sequence.wrapping_sub(last)) - 1);
-            sources.count_gap(index, MessageGap { gap, replaced: replaced - self.replaced, is_early: early.is_some() });
+            sources.count_gap(index, MessageGap { gap, replaced: replaced - self.replaced, is_early });
         }
         self.replaced = replaced;
         self.origins.retain(|(known, _)| *known != origin);
@@ -250,11 +248,6 @@ impl DuplicateFilter {
             self.origins.remove(0);
         }
         self.origins.push((origin, sequence));
-    }
-
-    /// The original, if this is an early copy of a message of a known origin.
-    fn early_copy(&self, relayed: Relayed) -> Option<Relayed> {
-        relayed.original().filter(|original| self.last_of(original.origin).is_some())
     }
 
     fn last_of(&self, origin: u32) -> Option<u32> {

@@ -18,7 +18,7 @@ use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::domain::wakeup::adaptive_spin::may_poll;
 use crate::reading::hazard::{LazyHazard, hazard};
 use crate::values::error::Result;
-use crate::values::messages::{AttachmentHeader, BufferSink, Incoming, Related, Sink};
+use crate::values::messages::{BufferSink, Incoming, Related, Sink};
 
 /// The result of reading a sample into the user's message. An outer error: this process cannot map the sample, which
 /// stays unread. `None`: the sample is gone. An inner error comes from the user's sink, and the sample is consumed.
@@ -301,8 +301,8 @@ pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMe
     is_registered(sources, source)
         && match (Related::of_sample(meta), source.journal) {
             (Related::JournalNumber(number), JournalLink::Found { .. }) => number == sequence,
-            // In the header, an attachment without its message is encoded like a journal number.
-            (Related::JournalNumber(_), link) => link == JournalLink::Damaged && AttachmentHeader::of(meta).is_none(),
+            (Related::JournalNumber(_), link) => link == JournalLink::Damaged,
+            (Related::Attachment(header), _) => header.has_message,
             _ => true,
         }
 }

@@ -100,7 +100,7 @@ impl Delivery {
             Item::Message { .. } if self.open.iter().any(|(_, item)| *item == entry.position.sequence) => {}
             Item::Message { length, source_timestamp, is_history } => {
                 let (origin, number) = self.identity(sink, entry.position);
-                let relayed = Relayed { origin, sequence: number, is_history, source_timestamp };
+                let relayed = Relayed { origin, sequence: number, is_history, is_early: false, source_timestamp };
                 traffic = match at.map(|at| sink.publish(payload, at, relayed, age)) {
                     Some(Ok(own)) => {
                         self.record_offset(own, entry.position.sequence);

@@ -87,7 +87,7 @@ pub(super) struct Log {
 impl Log {
     /// Decides how the bridge `own` publishes a message that is at least `age` old.
     pub(super) fn name(&mut self, now: Time, own: BridgeKind, message: Relayed, age: Duration) -> Verdict {
-        let Relayed { origin, sequence, is_history, source_timestamp: timestamp } = message;
+        let Relayed { origin, sequence, is_history, source_timestamp: timestamp, .. } = message;
         self.progress[own as usize].silent_since = None;
         // With a coarse clock, two live messages of one bridge may have the same timestamp.
         let is_same_message = |named: &&Named| {
@@ -211,7 +211,7 @@ mod tests {
             for timestamp in timestamps {
                 let origin = bridge as u32;
                 let sequence = timestamp as u32 + 1000 * origin;
-                let message = Relayed { origin, sequence, is_history, source_timestamp: timestamp };
+                let message = Relayed { origin, sequence, is_history, is_early: false, source_timestamp: timestamp };
                 match self.log.name(self.now, bridge, message, FRESH) {
                     Verdict::Publish(copy) => self.take(copy),
                     Verdict::PublishAgain(_) => self.repeated += 1,
@@ -267,7 +267,13 @@ mod tests {
     #[test]
     fn an_old_command_does_not_follow_the_last_one_after_repeated_or_long_outages() {
         let mut log = Log::default();
-        let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
+        let message = |origin, source_timestamp| Relayed {
+            origin,
+            sequence: 1,
+            is_history: false,
+            is_early: false,
+            source_timestamp,
+        };
         let mut now = Time::default();
         // In the last outage, the origins alternate as those of two publishers do.
         for (outage, origin, length) in
@@ -311,15 +317,21 @@ mod tests {
     fn a_subscription_that_starts_between_the_two_copies_of_a_message_gets_neither() {
         let mut robot = Robot::default();
         robot.receive(Zenoh, [1], false);
-        let copy = Relayed { origin: 1, sequence: 1001, is_history: false, source_timestamp: 1 };
-        let expected = Relayed { origin: 0, sequence: 1, is_history: true, source_timestamp: 1 };
+        let copy = Relayed { origin: 1, sequence: 1001, is_history: false, is_early: false, source_timestamp: 1 };
+        let expected = Relayed { origin: 0, sequence: 1, is_history: true, is_early: false, source_timestamp: 1 };
         assert_eq!(robot.log.name(robot.now, Dds, copy, FRESH), Verdict::Publish(expected));
     }
 
     #[test]
     fn one_publisher_of_a_node_does_not_overtake_another() {
         let mut log = Log::default();
-        let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
+        let message = |origin, source_timestamp| Relayed {
+            origin,
+            sequence: 1,
+            is_history: false,
+            is_early: false,
+            source_timestamp,
+        };
         log.name(Time(0), Zenoh, message(1, 10), FRESH);
         log.name(Time(0), Zenoh, message(2, 15), FRESH);
         log.name(Time(0), Zenoh, message(1, 30), FRESH);

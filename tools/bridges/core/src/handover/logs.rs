@@ -122,7 +122,8 @@ mod tests {
     }
 
     fn name(logs: &Logs, now: u64, key: u64, source_timestamp: i64) {
-        let message = Relayed { origin: u32::MAX, sequence: u32::MAX, is_history: false, source_timestamp };
+        let message =
+            Relayed { origin: u32::MAX, sequence: u32::MAX, is_history: false, is_early: false, source_timestamp };
         logs.change(Time(now), key, |log| log.name(Time(now), BridgeKind::Zenoh, message, Duration::ZERO));
     }
 

@@ -242,7 +242,7 @@ mod tests {
         zenoh.follow(&entries());
         dds.follow(&entries());
         let origin_of = |bridge: &Handover, origin| {
-            let message = Relayed { origin, sequence: 1, is_history: false, source_timestamp: 77 };
+            let message = Relayed { origin, sequence: 1, is_history: false, is_early: false, source_timestamp: 77 };
             bridge.message_names(5, false)?.name(now(), "/t", message, Duration::ZERO).map(|named| named.origin)
         };
         assert_eq!(origin_of(&zenoh, 1), Some(1));

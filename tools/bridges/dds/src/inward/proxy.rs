@@ -295,7 +295,8 @@ impl Proxy {
             self.check_lifespan(now, source_timestamp);
         }
         let origin = self.incarnation.origin();
-        let mut relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
+        let mut relayed =
+            Relayed { origin, sequence: sequence as u32, is_history: !is_live, is_early: false, source_timestamp };
         // If both bridges carry the writer, they must give a message the same origin and number.
         if let Some(names) = &mut self.settings.names {
             let Some(named) = names.name(now, &self.local.endpoint().name, relayed, Duration::ZERO) else {
@@ -358,10 +359,11 @@ impl Proxy {
         let is_old = |max_age| self.transit.is_old(now, wall(), source_timestamp, max_age);
         if !self.settings.max_age.is_some_and(is_old) {
             let origin = self.incarnation.origin();
-            let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
+            let relayed =
+                Relayed { origin, sequence: sequence as u32, is_history: false, is_early: true, source_timestamp };
             self.make_room(now, Some(message.0.len()));
             // After a failure, these subscriptions get the reliable primary reader's copy.
-            let _ = self.local.publish(now, &message.outgoing(Some(relayed.as_early_copy())));
+            let _ = self.local.publish(now, &message.outgoing(Some(relayed)));
         }
     }
 

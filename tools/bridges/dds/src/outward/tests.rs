@@ -414,7 +414,7 @@ fn the_history_of_a_forwarded_publisher_is_withheld_from_volatile_readers() {
     let volatile = Guid([4; 16]);
     stepped.add_reader(volatile, depth(10));
     for (sequence, is_history) in [(1, true), (2, false)] {
-        let relayed = Relayed { origin: 1, sequence, is_history, source_timestamp: 0 };
+        let relayed = Relayed { origin: 1, sequence, is_history, is_early: false, source_timestamp: 0 };
         stepped.publisher.publish(&payload(sequence as u8).outgoing(Some(relayed))).expect("published");
     }
     assert_eq!(stepped.step(0, &[]), [1, 2]);
@@ -496,7 +496,13 @@ fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_
 fn a_message_keeps_its_timestamp_unless_another_clock_would_end_its_lifespan() {
     let timestamp_on_dds = |lifespan| {
         let mut stepped = Stepped::new(READER, Qos { lifespan, ..depth(1) });
-        let relayed = shoal_rmw::tools::Relayed { origin: 1, sequence: 1, is_history: false, source_timestamp: 77 };
+        let relayed = shoal_rmw::tools::Relayed {
+            origin: 1,
+            sequence: 1,
+            is_history: false,
+            is_early: false,
+            source_timestamp: 77,
+        };
         stepped.publisher.publish(&Payload(vec![0, 1, 0, 0, 5]).outgoing(Some(relayed))).expect("published");
         assert_eq!(stepped.step(0, &[]), [5]);
 

@@ -149,7 +149,13 @@ impl RemotePublisher {
         counter.add(local.give_up(lost_for_newcomers, Affected::JoinedAfter(at)));
         counter.add(local.count_lost(self.order.take_missing().saturating_sub(lost_for_newcomers)));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
-            let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
+            let relayed = Relayed {
+                origin: self.origin,
+                sequence: sequence as u32,
+                is_history,
+                is_early: false,
+                source_timestamp,
+            };
             let is_late = |max_age| match (is_history, *is_strict) {
                 (true, is_strict) => is_strict && self.transit.is_old(now(), wall(), source_timestamp, max_age),
                 (false, true) => self.transit.may_be_too_late(now(), wall(), source_timestamp, max_age),
