@@ -287,7 +287,7 @@ impl Recorder {
 
     /// Decides what the next round does, and forces a scan of the graph if the round needs one.
     fn plan_round(&mut self, mut requests: Requests, waiters: &Waiters) -> Round {
-        // A passive recorder ignores lock-step: an older player would include it in the run, but never give it a turn.
+        // A passive recorder takes no part in a lock-step run.
         let step_state = if self.options.is_passive { StepState::Free } else { self.context.step_state() };
         requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
         let must_flush = !waiters.flushes.is_empty();
