@@ -49,7 +49,8 @@ pub use matching::hash::{TopicHash, match_key};
 pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, HotQos, Interest};
 pub use matching::qos;
 pub use matching::qos::{
-    Durability, History, KEEP_ALL_DEPTH, Liveliness, PolicyKind, Qos, Reliability, SERVICE_DEPTH, qos_compatible,
+    Durability, History, KEEP_ALL_DEPTH, Liveliness, PolicyKind, Qos, Reliability, SERVICE_DEPTH, is_lossless, kept,
+    qos_compatible,
 };
 pub use matching::scope::{Reach, Scope};
 pub use membership::domain_files::{AbandonedDomain, JoinOptions};

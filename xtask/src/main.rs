@@ -214,7 +214,7 @@ fn main() -> std::process::ExitCode {
 }
 
 fn dispatch(task: Task) -> Result<(), Failure> {
-    paths::refuse_moved_clone()?;
+    run::refuse_moved_clone()?;
     shoal_test_support::slowdown().map_err(Failure::Advice)?;
     // A new user starts with these tasks, and learns all that is missing before the long build.
     match task {

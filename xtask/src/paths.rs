@@ -1,25 +1,10 @@
 //! The folders of this work tree, and their contents.
 
-use crate::run::Failure;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// The folder of the workspace's Cargo.toml.
 pub fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new("."))
-}
-
-/// Cargo does not rebuild the programs of a clone that was moved or copied, although they contain its old path.
-pub fn refuse_moved_clone() -> Result<(), Failure> {
-    let identity = |folder: &Path| folder.metadata().ok().map(|found| (found.dev(), found.ino()));
-    let Some(package) = std::env::var_os("CARGO_MANIFEST_DIR") else { return Ok(()) };
-    if identity(Path::new(&package)) == identity(Path::new(env!("CARGO_MANIFEST_DIR"))) {
-        return Ok(());
-    }
-    Err(Failure::Advice(format!(
-        "the target folder was built for a clone in {}. Run `cargo clean`, and try again",
-        workspace().display()
-    )))
 }
 
 /// The target folder of each cargo that xtask starts, whatever cargo's configuration names.

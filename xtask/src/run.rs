@@ -2,6 +2,7 @@
 
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::File;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -26,6 +27,19 @@ pub enum Failure {
     /// Something else is wrong. The text says what to do.
     #[error("{0}")]
     Advice(String),
+}
+
+/// Cargo does not rebuild the programs of a clone that was moved or copied, although they contain its old path.
+pub fn refuse_moved_clone() -> Result<(), Failure> {
+    let identity = |folder: &Path| folder.metadata().ok().map(|found| (found.dev(), found.ino()));
+    let Some(package) = std::env::var_os("CARGO_MANIFEST_DIR") else { return Ok(()) };
+    if identity(Path::new(&package)) == identity(Path::new(env!("CARGO_MANIFEST_DIR"))) {
+        return Ok(());
+    }
+    Err(Failure::Advice(format!(
+        "the target folder was built for a clone in {}. Run `cargo clean`, and try again",
+        crate::paths::workspace().display()
+    )))
 }
 
 /// Adds a path to an I/O error.

@@ -44,6 +44,7 @@ use crate::matching::hot_qos::HotQos;
 use crate::matching::peer_search::Search;
 use crate::memory::closed_budget::{Budget, Ended, MIN_CONTEXTS};
 use crate::memory::closed_writers::Lingering;
+use crate::memory::retention::WriterFacts;
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
 use shoal_shm::crash_point;
@@ -246,6 +247,9 @@ impl<'a> Slots<'a> {
         }
         if let Some(slot) = self.graph.map.detail(index) {
             slot.fill(detail, Deadline::now().nanos());
+        }
+        if let Some(writer) = self.graph.map.writer(index) {
+            writer.set_facts(&WriterFacts::of(r.kind, &r.qos));
         }
     }
 

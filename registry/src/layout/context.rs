@@ -6,6 +6,7 @@
 //! The hazard words are in the registry, because a writer would otherwise have to map a segment of every reader.
 
 use super::detail::{read_text, write_text};
+use super::end::End;
 use super::sizes::{CONTEXT_LEN, HAZARDS};
 use super::words::{Words, words};
 use crate::diagnostics::distribution::{distribution_of_word, own_distribution_word};
@@ -80,32 +81,6 @@ pub(crate) enum ContextState {
     Left = 3,
     /// The context is being reaped, or stays because readers still want its samples.
     Dead = 4,
-}
-
-/// How a context has ended. If several variants apply, the last one counts.
-#[derive(Copy, Clone, Eq, PartialEq, Debug)]
-pub enum End {
-    /// It runs, or no process has noticed its death yet.
-    Running,
-    /// Its process was killed, crashed, or exited with a status other than 0.
-    Failed,
-    /// Its process has exited with status 0, but without a shutdown.
-    Exited,
-    /// It was shut down, or has begun to leave.
-    ShutDown,
-}
-
-impl End {
-    /// A damaged word reads as `Running`.
-    #[inline]
-    pub(super) fn of_word(word: u64) -> End {
-        match word {
-            1 => End::Failed,
-            2 => End::Exited,
-            3 => End::ShutDown,
-            _ => End::Running,
-        }
-    }
 }
 
 /// The first word of a context entry: its state and its incarnation.

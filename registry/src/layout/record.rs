@@ -1,7 +1,7 @@
 //! The record of a slot: when its node or endpoint has entered the graph, and how it has left. All times are of
 //! CLOCK_MONOTONIC.
 
-use super::context::End;
+use super::end::End;
 use super::words::words;
 use crate::graph::entity::Kind;
 use shoal_shm::sync::{AtomicU64, Ordering};

@@ -193,6 +193,19 @@ pub(crate) fn pick<T: Copy>(word: u64, values: &[T]) -> Option<T> {
     values.get(usize::try_from(word).ok()?).copied()
 }
 
+/// Whether a QoS profile is both reliable and KEEP_ALL, so that no sample may be lost.
+pub fn is_lossless(qos: &Qos) -> bool {
+    qos.history == History::KeepAll && qos.reliability == Reliability::Reliable
+}
+
+/// How many samples a QoS profile keeps.
+pub fn kept(history: History, depth: u32) -> u32 {
+    match history {
+        History::KeepLast => depth,
+        History::KeepAll => KEEP_ALL_DEPTH,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

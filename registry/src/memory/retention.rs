@@ -4,8 +4,9 @@
 //! Each kept sample has a [`Rank`]. When memory is short, the lowest ranks are dropped first, and their readers count
 //! them as lost. A sample has no rank if no reader would ever get it. Start at [`retention`].
 
+use crate::graph::entity::Kind;
 use crate::matching::hot_qos::{HotQos, Interest};
-use crate::matching::qos::{History, KEEP_ALL_DEPTH, Reliability, SERVICE_DEPTH};
+use crate::matching::qos::{Durability, History, KEEP_ALL_DEPTH, Qos, Reliability, SERVICE_DEPTH, is_lossless, kept};
 
 /// How firmly a sample is kept. When memory is short, the samples of the lowest rank go first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -63,6 +64,21 @@ pub struct WriterFacts {
 }
 
 impl WriterFacts {
+    /// The facts of a new endpoint.
+    pub fn of(kind: Kind, qos: &Qos) -> Self {
+        let is_latched = kind == Kind::Publisher && qos.durability == Durability::TransientLocal;
+        Self {
+            kind: if kind == Kind::Publisher { SampleKind::Messages } else { SampleKind::Calls },
+            history: if is_latched { kept(qos.history, qos.depth) } else { 0 },
+            backlog: 0,
+            keeps_all: qos.history == History::KeepAll,
+            is_lossless: is_lossless(qos),
+            has_ended: false,
+            awaits_bridge: false,
+            awaits_follower: false,
+        }
+    }
+
     /// Whether its ring keeps samples for late joiners.
     #[inline]
     pub fn has_history(&self) -> bool {
@@ -89,7 +105,6 @@ impl WriterFacts {
             | u64::from(history) << 32
     }
 
-    /// A service stores no facts, so the word 0 stands for calls.
     pub(crate) fn unpack(word: u64, has_ended: bool) -> Self {
         let bit = |number: u32| word >> number & 1 != 0;
         let kinds = [SampleKind::Calls, SampleKind::Messages, SampleKind::Journaled, SampleKind::Items(0)];
@@ -216,7 +231,6 @@ pub fn retention(writer: &WriterFacts, reader: &ReaderFacts) -> Retention {
 mod tests {
     use super::*;
     use crate::matching::hot_qos::FILTER;
-    use crate::matching::qos::Qos;
 
     const PLAIN: WriterFacts = WriterFacts {
         kind: SampleKind::Messages,

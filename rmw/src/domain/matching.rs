@@ -8,9 +8,9 @@
 
 use shoal_message::{TypeHash, TypeModel, describe_differences};
 use shoal_registry::{
-    Detail, FLAG_REMOTE, History, HotCell, KEEP_ALL_DEPTH, Kind, Qos, Registry, Reliability, SlotId, SlotState,
-    TopicHash, qos_compatible, set_distribution,
+    Detail, FLAG_REMOTE, HotCell, Kind, Qos, Registry, SlotId, SlotState, TopicHash, qos_compatible, set_distribution,
 };
+pub use shoal_registry::{is_lossless, kept};
 use shoal_shm::lock::ForkSafe;
 use shoal_shm::segment::{ContextFile, DomainDir};
 use shoal_shm::wait::Scheduling;
@@ -45,19 +45,6 @@ pub(crate) fn are_both_remote(registry: &Registry, own: SlotId, peer: &HotCell) 
 pub(crate) struct Channel {
     pub(crate) topic: TopicHash,
     pub(crate) match_key: u64,
-}
-
-/// Whether a QoS profile is both reliable and KEEP_ALL, so that no sample may be lost.
-pub fn is_lossless(qos: &Qos) -> bool {
-    qos.history == History::KeepAll && qos.reliability == Reliability::Reliable
-}
-
-/// How many samples a QoS profile keeps.
-pub fn kept(history: History, depth: u32) -> u32 {
-    match history {
-        History::KeepLast => depth,
-        History::KeepAll => KEEP_ALL_DEPTH,
-    }
 }
 
 /// Whether the QoS profile that a data reader requests is compatible with `offered`.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use shoal_message::cdr::MIN_ARRAY_BYTES;
 use shoal_registry::{
-    Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, ProxyLosses, Qos, ReaderFacts, SampleKind, SlotId,
+    Durability, HotCell, HotQos, Kind, KnownSlot, OwnSlot, ProxyLosses, Qos, ReaderFacts, SampleKind, SlotId,
     WriterFacts, retention,
 };
 use shoal_shm::arena::Cache;
@@ -130,12 +130,11 @@ enum Content<'a> {
 impl DataWriter {
     /// `fixed_size` is the size of all messages of the type, if they have the same.
     pub(crate) fn new(context: &Arc<Context>, info: WriterInfo, fixed_size: Option<usize>) -> Self {
-        let is_latched = info.readers == Kind::Subscription && info.qos.durability == Durability::TransientLocal;
-        let history = if is_latched { kept(info.qos.history, info.qos.depth) } else { 0 };
-        let kind = if info.readers == Kind::Service { SampleKind::Calls } else { SampleKind::Messages };
+        let facts =
+            WriterFacts::of(if info.readers == Kind::Service { Kind::Client } else { Kind::Publisher }, &info.qos);
         let state = WriterState {
             decisions: Decisions::default(),
-            writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), history.max(1)),
+            writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), facts.history.max(1)),
             cache: context.new_cache(),
             budget: Budget::default(),
             readers: Readers::default(),
@@ -144,25 +143,14 @@ impl DataWriter {
             mode: Mode::Plain,
             rules: Mode::Plain.rules(),
             keys: None,
-            facts: WriterFacts {
-                kind,
-                history,
-                backlog: 0,
-                keeps_all: info.qos.history == History::KeepAll,
-                is_lossless: info.is_lossless(),
-                has_ended: false,
-                awaits_bridge: false,
-                awaits_follower: false,
-            },
+            facts,
             is_history_limited: false,
             finished: false,
             days: 0,
             asks_progress: false,
             acknowledged: 0,
         };
-        let own_slot = KnownSlot::new(info.slot);
-        context.registry().slot_words().writer(&own_slot).set_facts(&state.facts);
-        Self { context: context.clone(), own_slot, info, state: EndpointLock::new(state) }
+        Self { context: context.clone(), own_slot: KnownSlot::new(info.slot), info, state: EndpointLock::new(state) }
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {

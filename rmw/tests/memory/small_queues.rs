@@ -86,12 +86,12 @@ fn a_burst_is_kept_when_the_bursts_of_other_topics_have_been_read() {
     /// A publisher may keep the buffers that it has used within this time.
     const RECENT: Duration = Duration::from_secs(1);
     in_small_memory(|domain| {
-        let mut topics = Vec::new();
+        let (listener, mut topics) = (process(domain), Vec::new());
         for number in 0..30 {
             if number > 0 && number % 5 == 0 {
                 std::thread::sleep(RECENT);
             }
-            let reader = subscription(&process(domain), &format!("/t{number}"), depth(1000));
+            let reader = subscription(&listener, &format!("/t{number}"), depth(1000));
             let writer = publisher(&process(domain), &format!("/t{number}"), depth(1000));
             for _ in 0..BURST {
                 send(&writer, vec![1; 16 << 10]);
