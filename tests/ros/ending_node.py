@@ -135,6 +135,7 @@ def in_child(target: Callable[[], object]) -> None:
     child = multiprocessing.get_context("fork").Process(target=target)
     child.start()
     child.join()
+    print(f"the child has ended with {child.exitcode}", file=sys.stderr)
 
 
 ENDS: dict[str, Callable[[], object]] = {

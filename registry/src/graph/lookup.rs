@@ -8,6 +8,7 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Detail, Usage};
 use crate::graph::topic_index::{MAX_LIST, TopicIndex};
+use crate::layout::bitmap::is_marked;
 use crate::layout::{
     BLOCK, ContextEntry, ContextState, DetailWords, End, HotCell, Map, ReaderState, SlotState, Word, WriterState,
     generation_index, seqlock,
@@ -240,11 +241,12 @@ impl<'a> Graph<'a> {
     /// data writer waits for it or keeps a sample for it.
     #[inline]
     pub fn has_shut_down(self, endpoint: &HotCell) -> bool {
-        self.end_of(endpoint.owner().0) == End::ShutDown
+        // Each response asks this. The bit is in a cache line that rarely changes, and is cheaper to find.
+        let ctx = endpoint.owner().0;
+        is_marked(&self.map.header().has_orphan_hazards, ctx.into()) && self.end_of(ctx) == End::ShutDown
     }
 
     /// How the last context with this index has ended.
-    #[inline]
     pub(crate) fn end_of(self, ctx: u16) -> End {
         self.map.context(ctx.into()).map_or(End::Running, |entry| entry.end())
     }

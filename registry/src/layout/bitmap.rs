@@ -45,6 +45,14 @@ pub(crate) fn others(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
     words.iter().enumerate().flat_map(|(i, word)| contexts_in(!word.load(Ordering::Relaxed), i))
 }
 
+/// Whether a context's bit is set, with the fence of [`marked_below`].
+#[inline]
+pub(crate) fn is_marked(words: &[AtomicU64], ctx: usize) -> bool {
+    // ORDERING(registry.orphans): as in `marked_with`.
+    fence(Ordering::Acquire);
+    bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit != 0)
+}
+
 /// The contexts whose bit is set. Starts with an Acquire fence: if the caller has seen a context's slots freed, it sees
 /// that context's bit. Then calls `high`, and reads only the words for contexts below that index.
 #[inline]

@@ -65,7 +65,7 @@ impl<'a> Lingering<'a> {
     /// Calls `f` for each reader that is behind this data writer, and whose history has room for one of its samples.
     fn for_each_wanting_reader(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
         let Some(hot) = self.graph.map.hot(index) else { return };
-        let Some(writer) = self.graph.map.writer(index).map(|it| it.facts(true)) else { return };
+        let Some(writer) = self.graph.map.writer(index) else { return };
         // Count the newer closed data writers, each of which takes at least one place in a reader's history. A keyed
         // publisher is never replaced, because newer ones might have other keys.
         let count_newer =
@@ -78,7 +78,7 @@ impl<'a> Lingering<'a> {
             let requests_timing = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
             let newer = if requests_timing { *newer_with_same_timing } else { *newer_with_any_timing };
             // `wanted` is how many samples are kept for this reader. A reader of streams also wants the ending.
-            if retention(&writer, &facts).wanted().max(endings) > newer as u64 {
+            if retention(&writer.facts(true), &facts).wanted().max(endings) > newer as u64 {
                 f(reader);
             }
         });

@@ -30,7 +30,7 @@ impl Attached<'_> {
         let size = memory.size;
         let reserved = memory.reserve_chunk().map_err(|source| no_memory(size, source))?;
         let header = AttachmentHeader { len: self.attachment.len() as u32, has_message: self.only_for.is_none() };
-        let sample = Sample { message: self, size, related: Related::Attachment(header) };
+        let sample = Sample::with(self, size, Related::Attachment(header));
         let mut prepared = sample.prepare(reserved, memory.cache, memory.writer, scratch)?;
         if header.has_message {
             prepared.shrink(self.message_size);

@@ -128,7 +128,7 @@ impl Responses {
         if self.is_lossless && cell.qos().is_lossless() {
             self.wait_for_room(context, client, size)?;
         }
-        let sample = Sample { message, size, related: Related::Request(sequence) };
+        let sample = Sample::with(message, size, Related::Request(sequence));
         let mut written = self.write(context, client, slot, &sample);
         if is_full(&written) {
             let mut reclaimer = context.reclaimer_for(size as u64 + self.growth_for(client));

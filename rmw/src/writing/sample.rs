@@ -24,14 +24,26 @@ const INLINE_MAX: usize = MAX_STRIDE - HEADER;
 pub(crate) struct Sample<'a> {
     pub(crate) message: &'a dyn Outgoing,
     pub(crate) size: usize,
-    pub(crate) related: Related,
+    related: u64,
+    /// When the original publisher of a relayed message has sent it.
+    original_timestamp: Option<i64>,
 }
 
 impl<'a> Sample<'a> {
     /// A message of a topic, or a request.
     #[inline]
     pub(crate) fn of(message: &'a dyn Outgoing, size: usize) -> Self {
-        Sample { message, size, related: message.relayed().map_or(Related::Nothing, Related::Relayed) }
+        let Some(relayed) = message.relayed() else { return Self::with(message, size, Related::Nothing) };
+        std::hint::cold_path();
+        Self {
+            original_timestamp: Some(relayed.source_timestamp),
+            ..Self::with(message, size, Related::Relayed(relayed))
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn with(message: &'a dyn Outgoing, size: usize, related: Related) -> Self {
+        Sample { message, size, related: related.word(), original_timestamp: None }
     }
 
     /// The sample, once its body is in the reserved chunk or in the scratch buffer.
@@ -42,6 +54,7 @@ impl<'a> Sample<'a> {
             reserved,
             encapsulation,
             related: self.related,
+            original_timestamp: self.original_timestamp,
             stamped: Stamped::Message(self.message),
             logged: None,
         }
@@ -116,7 +129,8 @@ pub(crate) fn no_memory(size: usize, source: AllocError) -> Error {
 pub(crate) struct Prepared<'a> {
     reserved: Reservation,
     encapsulation: Encapsulation,
-    related: Related,
+    related: u64,
+    original_timestamp: Option<i64>,
     stamped: Stamped<'a>,
     /// The metadata with which the sample was written to the publisher's journal on disk, if there is one.
     logged: Option<SlotMeta>,
@@ -157,7 +171,8 @@ impl<'a> Prepared<'a> {
         Self {
             reserved,
             encapsulation: CDR_LITTLE_ENDIAN,
-            related: Related::Nothing,
+            related: Related::Nothing.word(),
+            original_timestamp: None,
             stamped: Stamped::OnLoan(stamped),
             logged: None,
         }
@@ -174,14 +189,14 @@ impl<'a> Prepared<'a> {
             Stamped::OnLoan(stamped) => stamped(stamp),
         }
         let encapsulation = u32::from_le_bytes(self.encapsulation);
-        let (sent_at, source_timestamp) = match (self.related, &self.stamped) {
-            (Related::Relayed(original), Stamped::Message(message)) => {
+        let (sent_at, source_timestamp) = match (self.original_timestamp, &self.stamped) {
+            (Some(original), Stamped::Message(message)) => {
                 let age = message.age().as_nanos().try_into().unwrap_or(u64::MAX);
-                (sent_at.saturating_sub(age), original.source_timestamp)
+                (sent_at.saturating_sub(age), original)
             }
             _ => (sent_at, source_timestamp),
         };
-        SlotMeta { sent_at, source_timestamp, related: self.related.word(), encapsulation }
+        SlotMeta { sent_at, source_timestamp, related: self.related, encapsulation }
     }
 
     /// Writes the sample to a journal. The sample gets its time and its journal number here. `scratch` is the buffer

@@ -30,15 +30,14 @@ impl ContextFile<'_> {
 
     /// The name of this file of a context.
     pub fn name(self, context: u64) -> String {
-        let prefix = Self::prefix(context);
         match self {
-            Self::Segment(number) => format!("{prefix}{number}"),
-            Self::Offers(number) => format!("{prefix}offers{number}"),
-            Self::Timeline => prefix + "timeline",
-            Self::Keeper => prefix + Self::KEEPER,
-            Self::Queue(endpoint) => format!("{prefix}queue{endpoint}"),
-            Self::Journal(endpoint) => format!("{prefix}journal{endpoint}"),
-            Self::Note(name) => prefix + name,
+            Self::Segment(number) => format!("{context:016x}.{number}"),
+            Self::Offers(number) => format!("{context:016x}.offers{number}"),
+            Self::Timeline => format!("{context:016x}.timeline"),
+            Self::Keeper => format!("{context:016x}.{}", Self::KEEPER),
+            Self::Queue(endpoint) => format!("{context:016x}.queue{endpoint}"),
+            Self::Journal(endpoint) => format!("{context:016x}.journal{endpoint}"),
+            Self::Note(name) => format!("{context:016x}.{name}"),
         }
     }
 }
