@@ -65,7 +65,6 @@ impl<'a> Lingering<'a> {
     /// Calls `f` for each reader that is behind this data writer, and whose history has room for one of its samples.
     fn for_each_wanting_reader(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
         let Some(hot) = self.graph.map.hot(index) else { return };
-        let Some(writer) = self.graph.map.writer(index) else { return };
         // Count the newer closed data writers, each of which takes at least one place in a reader's history. A keyed
         // publisher is never replaced, because newer ones might have other keys.
         let count_newer =
@@ -73,6 +72,7 @@ impl<'a> Lingering<'a> {
         let newer_with_same_timing = LazyCell::new(|| count_newer(Timing::Same));
         let newer_with_any_timing = LazyCell::new(|| count_newer(Timing::Any));
         self.for_each_behind(index, word, &mut |reader| {
+            let Some(writer) = self.graph.map.writer(index) else { return };
             let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
             let endings = if facts.reads_streams && self.has_ended(index, word, hot) { MAX_KEPT_ENDINGS } else { 0 };
             let requests_timing = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();

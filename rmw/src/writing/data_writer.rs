@@ -28,7 +28,7 @@ use crate::domain::matching::{Channel, kept};
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::wakeup::adaptive_spin;
 use crate::values::error::{Error, Result};
-use crate::values::messages::{Outgoing, Stamp};
+use crate::values::messages::{Outgoing, Related, Stamp};
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{BackPressure, in_flight};
 use crate::writing::budget::{Budget, RingMemory};
@@ -82,7 +82,7 @@ struct Decisions {
     /// The generation of the topic's readers for which the decisions are valid. `None`: they are valid for one sample.
     generation: Option<u64>,
     window: WindowRules,
-    /// A stream, a work queue, a journal or keys take part in the commit.
+    /// A stream, a work queue, a journal or keys take part in the commit, or the samples are relayed.
     has_hooks: bool,
 }
 
@@ -315,7 +315,7 @@ impl DataWriter {
         window.open(self.memory(state, size), hot.ring()).map_err(|source| no_memory(size, source))?;
 
         let mut transfer = None;
-        let sample = self.serialize(state, size, content, &mut transfer)?;
+        let sample = self.serialize(state, size, content, has_hooks, &mut transfer)?;
 
         window.before_commit(&mut state.writer);
         let (mut memory, SendState { scratch, mode, keys }) = self.split(state, size);
@@ -348,26 +348,29 @@ impl DataWriter {
         state: &mut WriterState,
         size: usize,
         content: Content<'a>,
+        has_hooks: bool,
         transfer: &mut Option<OpenTransfer<'own>>,
     ) -> Result<Prepared<'a>> {
+        let sample =
+            |message| if has_hooks { Sample::of(message, size) } else { Sample::with(message, size, Related::Nothing) };
         match content {
             Content::InScratch(message) if size <= state.writer.inline_capacity() => {
-                Ok(Sample::of(message, size).written(state.writer.reserve_slot(size)))
+                Ok(sample(message).written(state.writer.reserve_slot(size)))
             }
             Content::InScratch(message) => {
                 let reserved = self.memory(state, size).reserve_chunk().map_err(|source| no_memory(size, source))?;
-                Sample::of(message, size).copy(reserved, &mut state.cache, &mut state.writer, &state.scratch)
+                sample(message).copy(reserved, &mut state.cache, &mut state.writer, &state.scratch)
             }
             Content::Message(message) => {
                 adaptive_spin::record_copy(size);
                 let reserved = self.memory(state, size).reserve().map_err(|source| no_memory(size, source))?;
                 let WriterState { cache, writer, scratch, readers, .. } = state;
                 let Some(chunk) = reserved.chunk().filter(|_| size >= MIN_ARRAY_BYTES) else {
-                    return Sample::of(message, size).prepare(reserved, cache, writer, scratch);
+                    return sample(message).prepare(reserved, cache, writer, scratch);
                 };
                 let mut inviter =
                     Inviter { registry: self.context.registry(), info: &self.info, readers, chunk, transfer };
-                Sample::of(message, size).prepare_reporting(reserved, cache, writer, &mut inviter)
+                sample(message).prepare_reporting(reserved, cache, writer, &mut inviter)
             }
             Content::Attached(sample) => {
                 let (mut memory, SendState { scratch, .. }) = self.split(state, size);
@@ -414,7 +417,7 @@ impl DataWriter {
                 has_history: facts.history > 0 && !rules.is_on_disk,
                 reuses_chunk: without_readers == 1 && facts.history == 0,
             },
-            has_hooks: !matches!(mode, Mode::Plain) || keys.is_some(),
+            has_hooks: !matches!(mode, Mode::Plain) || keys.is_some() || self.hot().qos().is_remote(),
         };
     }
 
