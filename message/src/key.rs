@@ -24,7 +24,7 @@ pub struct KeyEncoding {
 }
 
 impl KeyEncoding {
-    /// The encoding from which a [`Key`] is computed. Publishers of all releases have to agree on it.
+    /// The encoding from which a [`Key`] is computed. All publishers have to agree on it.
     const CANONICAL: Self = Self { order: ByteOrder::Big, max_alignment: 8 };
 }
 

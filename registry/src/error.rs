@@ -50,7 +50,7 @@ pub enum JoinError {
         /// The release of the running nodes.
         theirs: Release,
     },
-    /// The header of the registry contains values that no version writes.
+    /// The registry has its header, but lacks the first slots.
     #[error("{path} is damaged: it is too short; stop all nodes of the domain and start them again")]
     Damaged {
         /// The registry file.

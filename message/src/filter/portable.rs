@@ -3,8 +3,8 @@
 //! network.
 //!
 //! The description comes from another computer. [`CdrCursor`] bounds the work for a message, even with a damaged
-//! description. [`Portable`], [`Member`] and [`Element`] are a format that nodes and bridges of all releases exchange,
-//! so they stay as they are. They are converted to a [`TypeModel`] for reading.
+//! description. [`Portable`], [`Member`] and [`Element`] are the format that nodes and bridges exchange. They are
+//! converted to a [`TypeModel`] for reading.
 
 use std::cell::Cell;
 

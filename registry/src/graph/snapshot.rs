@@ -59,7 +59,7 @@ impl Detail {
     }
 
     /// Whether this is a passive subscription, or the node of such subscriptions. A passive subscription stays in the
-    /// state JOINING. So publishers of every release send to it, but no graph query, event or bridge sees it.
+    /// state JOINING. So publishers send to it, but no graph query, event or bridge sees it.
     pub fn is_passive(&self) -> bool {
         self.flags & FLAG_PASSIVE != 0
     }

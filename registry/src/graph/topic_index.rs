@@ -5,7 +5,7 @@
 //! was made.
 //!
 //! # Why no search misses an endpoint
-//! 1. In every release, an endpoint first makes its slot visible, and then increments its generation. Until then it
+//! 1. An endpoint first makes its slot visible, and then increments its generation. Until then it
 //!    neither reads its peers nor sends, so it does no harm if a search misses it. That includes an endpoint whose
 //!    process was killed between the two steps, even after a reaper has announced it.
 //! 2. A rebuild first loads all generations, and then reads the directory. So a list has each slot whose increment is

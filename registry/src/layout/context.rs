@@ -25,7 +25,7 @@ words! {
         id: AtomicU64,
         /// `{uid:32 | pid:32}`.
         process: AtomicU64,
-        /// An [`End`].
+        /// An [`End`]. It stays until the next owner fills the entry.
         end: AtomicU64,
         lock_step: LockStep,
         /// Two doorbells in each word. Any peer may ring them.
@@ -316,7 +316,7 @@ mod models {
             let entry = ContextEntry::of(&theirs).expect("a whole entry");
             entry.set_with::<S>(ContextState::Free, 1);
             entry.set_with::<S>(ContextState::Claimed, 1);
-            entry.fill_with::<S>(2, 0, 0, NEW);
+            entry.fill_with::<S>(2, 2, 0, NEW);
             entry.set_pid_namespace(2);
             entry.set_with::<S>(ContextState::Live, 1);
         });
@@ -326,7 +326,7 @@ mod models {
 
     fn read_id(entry: &ContextEntry) {
         if entry.word() == CtxWord::new(ContextState::Live, 1) {
-            assert_eq!(entry.id(), 2, "{EARLY}");
+            assert_eq!((entry.id(), entry.process().0), (2, 2), "{EARLY}");
         }
     }
 
@@ -362,7 +362,7 @@ mod models {
     }
 
     const UNSCANNED: &str = "a skipped reader whose hazards are not checked";
-    const EARLY: &str = "a living context without its id";
+    const EARLY: &str = "a living context without its id or process";
     const FOREIGN: &str = "a word of the next owner";
     const MIXED: &str = "a mixture of two enclaves";
 

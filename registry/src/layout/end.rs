@@ -14,14 +14,14 @@ pub enum End {
 }
 
 impl End {
-    /// A damaged word reads as `Running`.
+    /// A damaged word reads as `Failed`, so that no death goes unreported.
     #[inline]
     pub(super) fn of_word(word: u64) -> End {
         match word {
-            1 => End::Failed,
+            0 => End::Running,
             2 => End::Exited,
             3 => End::ShutDown,
-            _ => End::Running,
+            _ => End::Failed,
         }
     }
 }

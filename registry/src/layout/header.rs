@@ -47,8 +47,8 @@ words! {
 
         /// The contexts that want to be woken for every change of the graph.
         pub(crate) watch: Bitmap,
-        /// The contexts that may read samples although no publisher finds a reader in them: they were shut down, or keep
-        /// payloads of a destroyed reader.
+        /// The contexts that may read samples although no publisher finds a reader in them: they were shut down, or
+        /// keep payloads of a destroyed reader.
         pub(crate) has_orphan_hazards: Bitmap,
         /// The context entries that are not free, which shortens the search for a free entry and for dead contexts. The
         /// process that has locked an entry's life byte sets the bit before it claims the entry, and clears the bit
@@ -59,8 +59,13 @@ words! {
 
 const _: () = assert!(Header::LEN * 8 <= HEADER_LEN);
 
+/// Raise this when a change to shared memory leaves the registry's structs as they are: the meaning of a word's bits,
+/// or the layout of a ring or of another file.
+const REVISION: u64 = 1;
+
 const LAYOUT: u64 = {
-    let hash = mix(Header::LAYOUT, &REGISTRY_LEN.to_le_bytes());
+    let hash = mix(Header::LAYOUT, &REVISION.to_le_bytes());
+    let hash = mix(hash, &REGISTRY_LEN.to_le_bytes());
     let hash = mix(hash, &ContextEntry::LAYOUT.to_le_bytes());
     let hash = mix(hash, &HotCell::LAYOUT.to_le_bytes());
     mix(hash, &DetailSlot::LAYOUT.to_le_bytes())

@@ -10,9 +10,9 @@ use shoal_shm::sync::{AtomicU64, Ordering};
 const DOORBELLS_AT: u32 = 16;
 
 words! {
-    /// An endpoint's hot cell: the cache line of shared words that its peers access for every sample. Another entity may
-    /// reuse the slot at any time. So a value that was read from the cell is valid only if the slot's directory word,
-    /// or [`ctx_id`](HotCell::ctx_id), is unchanged afterwards. The accessors explain the fields.
+    /// An endpoint's hot cell: the cache line of shared words that its peers access for every sample. Another entity
+    /// may reuse the slot at any time. So a value that was read from the cell is valid only if the slot's directory
+    /// word, or [`ctx_id`](HotCell::ctx_id), is unchanged afterwards. The accessors explain the fields.
     pub struct HotCell {
         pending: AtomicU64,
         draining: AtomicU64,

@@ -12,7 +12,8 @@
 //! Words are little endian, and every field is on an 8-byte grid.
 //!
 //! Start at `sizes`, which has the offsets of all tables, and at `map`, which finds their entries by index. Most other
-//! files have the struct of one kind of entry (`words`). `word` and `seqlock` explain how a slot is reused while others read it.
+//! files have the struct of one kind of entry (`words`). `word` and `seqlock` explain how a slot is reused while others
+//! read it.
 
 pub(crate) mod bitmap;
 mod context;

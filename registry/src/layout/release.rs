@@ -16,9 +16,7 @@ impl Release {
             + number(env!("CARGO_PKG_VERSION_MINOR")) * 100
             + number(env!("CARGO_PKG_VERSION_PATCH")),
     );
-}
 
-impl Release {
     /// How a refusal names this release, which has another layout than this build.
     pub fn as_other(self) -> String {
         if self == Release::OWN { format!("{self} from another build") } else { self.to_string() }

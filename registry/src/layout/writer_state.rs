@@ -38,9 +38,9 @@ words! {
 }
 
 words! {
-    /// The messages of a remote publisher that a bridge's proxy will never publish. Subscriptions add them to their lost
-    /// event. Messages that are lost on the way concern every subscription, and lost history concerns only those that
-    /// get the publisher's history.
+    /// The messages of a remote publisher that a bridge's proxy will never publish. Subscriptions add them to their
+    /// lost event. Messages that are lost on the way concern every subscription, and lost history concerns only those
+    /// that get the publisher's history.
     pub struct ProxyLosses {
         on_the_way: AtomicU64,
         history: AtomicU64,

@@ -2,9 +2,9 @@
 //!
 //! Readers announce a chunk in the hazard words of their own context. A data writer checks the hazard words of the
 //! contexts of its matched readers. A context that has left has no endpoints through which writers could find it, but
-//! it may still hold a loan or be in the middle of a read. Such hazards are *orphans*. So a leaving context marks itself
-//! before its slots are freed, and writers also check the hazards of all marked contexts. A context that keeps payloads
-//! after their reader was destroyed marks itself too.
+//! it may still hold a loan or be in the middle of a read. Such hazards are *orphans*. So a leaving context marks
+//! itself before its slots are freed, and writers also check the hazards of all marked contexts. A context that keeps
+//! payloads after their reader was destroyed marks itself too.
 
 use crate::graph::lookup::Graph;
 use crate::layout::bitmap;

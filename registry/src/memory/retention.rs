@@ -86,8 +86,8 @@ impl WriterFacts {
     }
 
     /// The word in which other processes find these facts:
-    /// `{history:32 | unused:26 | awaits_follower:1 | awaits_bridge:1 | is_lossless:1 | keeps_all:1 | kind:2}`. It lacks
-    /// the backlog and the number of items, which change with each sample.
+    /// `{history:32 | unused:26 | awaits_follower:1 | awaits_bridge:1 | is_lossless:1 | keeps_all:1 | kind:2}`. It
+    /// lacks the backlog and the number of items, which change with each sample.
     #[inline]
     pub(crate) fn pack(&self) -> u64 {
         let kind = match self.kind {

@@ -151,6 +151,18 @@ fn a_process_killed_while_leaving_leaves_closed_and_dying_slots_to_the_next_swee
     leaves(&["registry.free.freed"], &Seen(1, 0, vec![]), false);
 }
 
+#[test]
+fn a_leaving_process_counts_as_killed_until_it_has_stored_its_end() {
+    watchdog(60);
+    for (step, deaths) in [("registry.leave.orphans", 1), ("registry.leave.marked", 0)] {
+        let root = Root::new();
+        let survivor = root.join();
+        assert_eq!(crash_at(&root, "crash", step).as_deref(), Some(step));
+        survivor.sweep_now();
+        assert_eq!(survivor.graph().deaths(), deaths, "{step}");
+    }
+}
+
 /// What an observer finds in a domain's directory.
 #[derive(Debug, PartialEq)]
 enum DomainState {

@@ -44,7 +44,13 @@ impl Client {
         let context = node.context();
         context.registry().slots().publish(registered.slot);
         let gid = gid(context.registry().context_id(), Kind::Client, registered.endpoint);
-        let info = WriterInfo { slot: registered.slot, channel: registered.channel, qos, readers: Kind::Service };
+        let info = WriterInfo {
+            slot: registered.slot,
+            channel: registered.channel,
+            qos,
+            readers: Kind::Service,
+            relays: false,
+        };
         let reader = ResponseReader::new(context, registered.slot, registered.channel, gid, unread_per_peer(&qos));
         let inbox = Arc::new(Inbox::new(context.clone(), reader));
         let on_new = CallbackHandle::new(context, registered.slot, CallbackKind::Messages);

@@ -51,7 +51,13 @@ impl Publisher {
         let registered =
             register(node, EndpointSpec { kind: Kind::Publisher, name: topic, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
-        let info = WriterInfo { slot: registered.slot, channel: registered.channel, qos, readers: Kind::Subscription };
+        let info = WriterInfo {
+            slot: registered.slot,
+            channel: registered.channel,
+            qos,
+            readers: Kind::Subscription,
+            relays: node.is_proxy(),
+        };
         let gid = gid(context.registry().context_id(), Kind::Publisher, registered.endpoint);
         let data_writer = DataWriter::new(context, info, ty.fixed_size);
         if let Some(options) = journal {

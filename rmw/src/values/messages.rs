@@ -65,7 +65,7 @@ pub trait Outgoing {
     /// Called after the message is written, and before any reader can find it.
     fn stamped(&self, _stamp: Stamp) {}
     /// The origin of the message, if its publisher only relays it. `None` if the publisher is the origin.
-    /// Only the proxy of a remote publisher may relay messages.
+    /// Only the publisher of a remote or forwarded node may relay messages.
     fn relayed(&self) -> Option<Relayed> {
         None
     }

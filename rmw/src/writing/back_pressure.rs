@@ -103,7 +103,9 @@ impl BackPressure<'_> {
         let end = Instant::now() + MAX_BLOCKING;
         // A wake-up for each sample would cost too much, so the publisher sleeps until half of the window is free. But
         // consumers acknowledge the items of a queue in any order, and only item `enough` makes room for the next one.
-        let wanted = if queue.is_some() { enough } else { self.head + 1 - window.div_ceil(2).min(self.head) };
+        // A client's caller waits for this one request.
+        let needs_one = queue.is_some() || self.info.readers == Kind::Service;
+        let wanted = if needs_one { enough } else { self.head + 1 - window.div_ceil(2).min(self.head) };
         request_wake_up(self.wake_at, self.request, wanted.max(1));
         let outcome = loop {
             let parked = self.context.registry().park();

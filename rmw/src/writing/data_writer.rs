@@ -351,8 +351,10 @@ impl DataWriter {
         has_hooks: bool,
         transfer: &mut Option<OpenTransfer<'own>>,
     ) -> Result<Prepared<'a>> {
-        let sample =
-            |message| if has_hooks { Sample::of(message, size) } else { Sample::with(message, size, Related::Nothing) };
+        let sample = |message: &'a dyn Outgoing| {
+            debug_assert!(self.info.relays || message.relayed().is_none(), "only a proxy relays messages");
+            if has_hooks { Sample::of(message, size) } else { Sample::with(message, size, Related::Nothing) }
+        };
         match content {
             Content::InScratch(message) if size <= state.writer.inline_capacity() => {
                 Ok(sample(message).written(state.writer.reserve_slot(size)))
@@ -417,7 +419,7 @@ impl DataWriter {
                 has_history: facts.history > 0 && !rules.is_on_disk,
                 reuses_chunk: without_readers == 1 && facts.history == 0,
             },
-            has_hooks: !matches!(mode, Mode::Plain) || keys.is_some() || self.hot().qos().is_remote(),
+            has_hooks: !matches!(mode, Mode::Plain) || keys.is_some() || info.relays,
         };
     }
 

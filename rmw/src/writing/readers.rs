@@ -32,6 +32,8 @@ pub(crate) struct WriterInfo {
     pub(crate) qos: Qos,
     /// The kind of endpoint that reads the data writer: subscriptions or services.
     pub(crate) readers: Kind,
+    /// It is a remote or forwarded publisher, and so may [relay](crate::values::messages::Outgoing::relayed) messages.
+    pub(crate) relays: bool,
 }
 
 impl WriterInfo {

@@ -51,9 +51,9 @@ impl Assertions {
         self.0.is_some()
     }
 
-    /// Asserts that the publisher with this state in the shared registry is alive. Returns true if the publisher was not
-    /// alive until now. The caller must then wake the subscriptions that watch its liveliness. The lease began `age`
-    /// nanoseconds ago. If that lease has already ended, nothing changes.
+    /// Asserts that the publisher with this state in the shared registry is alive. Returns true if the publisher was
+    /// not alive until now. The caller must then wake the subscriptions that watch its liveliness. The lease began
+    /// `age` nanoseconds ago. If that lease has already ended, nothing changes.
     #[cold]
     #[inline(never)]
     pub(super) fn assert(&self, publisher: &WriterState, age: u64) -> bool {

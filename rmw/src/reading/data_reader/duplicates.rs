@@ -99,7 +99,8 @@ impl DuplicateFilter {
     /// the calls of one scan, so that duplicates among unread samples are found too.
     fn fate_if_copy(&self, setup: &ReaderSetup, meta: &SlotMeta, previous: &mut Option<Relayed>) -> Option<Fate> {
         let Related::Relayed(message) = Related::of_sample(meta) else { return None };
-        // Skip an early copy in a reliable reader or before the origin is known, and history in a reader that wants none.
+        // Skip an early copy in a reliable reader or before the origin is known, and history in a reader that wants
+        // none.
         let is_for_others = message.is_early
             && (setup.qos.reliability != Reliability::BestEffort || self.last_of(message.origin).is_none());
         let is_older = message.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < setup.joined_at;

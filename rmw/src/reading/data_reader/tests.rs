@@ -53,7 +53,7 @@ fn a_head_that_always_runs_away_holds_no_reader() {
     let context = node.context();
     let qos = Qos { depth: 5, ..Qos::default() };
     let (slot, channel, readers) = (slot(&node, Kind::Publisher, &qos), channel(), Kind::Subscription);
-    let data_writer = DataWriter::new(context, WriterInfo { slot, channel, qos, readers }, None);
+    let data_writer = DataWriter::new(context, WriterInfo { slot, channel, qos, readers, relays: false }, None);
     let data_reader = joined(&node, qos, 5);
     let head = data_writer.hot().head();
     head.store(1, Ordering::Relaxed);

@@ -32,7 +32,10 @@ pub fn toml_error(text: &str, error: &toml::de::Error) -> String {
     let line = error.span().and_then(|span| text.lines().nth(line_at(text.as_bytes(), span.start) - 1));
     let mut characters = line.unwrap_or_default().chars().take_while(|character| *character != '#');
     if let Some(odd) = characters.find(|character| !matches!(character, '\t' | ' '..='~' | '\u{feff}')) {
-        message += &format!("\nthis line has the character U+{:04X}; type it again in plain ASCII", u32::from(odd));
+        message += &format!(
+            "\nthis line has the character U+{:04X}; type it in plain ASCII, and save the file as UTF-8",
+            u32::from(odd)
+        );
     }
     message
 }

@@ -22,7 +22,7 @@ impl Context {
     /// Joins a domain.
     ///
     /// # Errors
-    /// Security is enforced, or the domain cannot be joined (another user's, another layout version, no memory), or
+    /// Security is enforced, or the domain cannot be joined (another user's, another release, no memory), or
     /// the file that `SHOAL_CONFIG` names is wrong.
     pub fn new(options: ContextOptions) -> Result<Arc<Self>> {
         let notifier = Notifier::new();

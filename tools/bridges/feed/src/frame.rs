@@ -268,7 +268,7 @@ impl Frame {
 
     /// The opposite of [`to_bytes`](Self::to_bytes). `None`: it is no frame.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
-        postcard::from_bytes(bytes).ok()
+        postcard::from_bytes_exact(bytes).ok()
     }
 }
 
@@ -290,6 +290,7 @@ mod tests {
             let frame = Frame { from: 1, feed: 2, round: 3, body };
             let bytes = frame.to_bytes();
             assert!((0..bytes.len()).all(|length| Frame::parse(&bytes[..length]).is_none()));
+            assert_eq!(Frame::parse(&[&bytes[..], &[0]].concat()), None);
             assert_eq!(Frame::parse(&bytes), Some(frame));
         }
     }

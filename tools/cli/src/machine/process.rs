@@ -123,10 +123,11 @@ impl Process {
 
     /// Reads the name and state of the process again. False: the process has ended.
     pub fn update(&mut self) -> bool {
-        let Some(status) = procfs::parse::<Status>(self.folder.join("status")) else { return false };
-        self.own_pid = innermost_id(&status).unwrap_or(self.pid);
-        self.is_stopped = status.state.starts_with(['T', 't']);
-        self.name = status.name;
+        let Some(stat) = procfs::Stat::read(self.folder.join("stat")) else { return false };
+        let status = procfs::parse::<Status>(self.folder.join("status"));
+        self.own_pid = status.as_ref().and_then(innermost_id).unwrap_or(self.pid);
+        self.is_stopped = stat.is_stopped();
+        self.name = stat.name;
         true
     }
 
@@ -238,7 +239,7 @@ mod tests {
         let plugin = b"/home/andr\xe9/librmw_shoal.so";
         let maps = [b"7f00-7f10 r--p 00000000 08:01 12 ".as_slice(), plugin, b"\n"].concat();
         std::fs::write(folder.join("maps"), maps).expect("written");
-        std::fs::write(folder.join("status"), procfs::read("/proc/self/status").expect("a status")).expect("written");
+        std::fs::write(folder.join("stat"), procfs::read("/proc/self/stat").expect("a state")).expect("written");
         let process = read_process(7, &folder).expect("a ROS process");
         assert_eq!(process.plugin.expect("the plugin").as_os_str().as_encoded_bytes(), plugin);
     }

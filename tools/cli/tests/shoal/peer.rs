@@ -32,10 +32,10 @@ impl Root {
     /// Adds a process that uses Fast DDS in domain 0 to the machine.
     pub fn add_dds_node(&self) {
         let maps = "7f10-7f20 r--p 00000000 08:01 13 /opt/ros/jazzy/lib/librmw_fastrtps_cpp.so";
-        let own = std::fs::read_to_string("/proc/self/status").expect("a status");
-        let status = format!("Name:\tdds_node\n{}", own.split_once('\n').expect("a line with the name").1);
+        let own = std::fs::read_to_string("/proc/self/stat").expect("a state");
+        let stat = format!("5000000 (dds_node){}", own.rsplit_once(')').expect("a name").1);
         // No real process has this PID.
-        for (file, text) in [("maps", maps), ("status", &status), ("environ", "")] {
+        for (file, text) in [("maps", maps), ("stat", &stat), ("environ", "")] {
             self.machine.write(&format!("proc/5000000/{file}"), text);
         }
     }

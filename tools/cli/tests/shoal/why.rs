@@ -208,10 +208,10 @@ fn a_ros2_daemon_that_does_not_see_the_nodes_is_named() {
     const ELSEWHERE: &str = "/dev/shm/other/shoal-0/0/registry";
     let root = Root::new();
     let mapping = |file: &str| format!("7f00-7f10 r--p 00000000 08:01 12 {file}\n");
-    let status = std::fs::read_to_string("/proc/self/status").expect("a status");
+    let stat = std::fs::read_to_string("/proc/self/stat").expect("a state");
     let run = |pid: u32, command: &str, domain: u32, maps: &str| {
         let environment = format!("ROS_DOMAIN_ID={domain}\0");
-        for (file, text) in [("cmdline", command), ("environ", &environment), ("maps", maps), ("status", &status)] {
+        for (file, text) in [("cmdline", command), ("environ", &environment), ("maps", maps), ("stat", &stat)] {
             root.machine.write(&format!("proc/{pid}/{file}"), text);
         }
     };

@@ -347,7 +347,7 @@ impl Proxy {
         if sequence <= last.max(self.last_ahead) || !self.best_effort_subscriptions.contains(&reader) {
             return;
         }
-        // Latched subscriptions and other bridges would treat an early copy as history, and Zenoh might repeat it.
+        // An early copy would take a place in the history, and other bridges would pass it on as a message.
         let has_bridge = self.settings.is_forwarded || self.settings.names.as_ref().is_some_and(|it| it.is_shared());
         let can_go_ahead = last > 0 && !self.primary_readers.has_latched() && !has_bridge;
         let has_reliable = self.volatile_subscriptions.len() > self.best_effort_subscriptions.len();

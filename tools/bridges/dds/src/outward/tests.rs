@@ -286,7 +286,17 @@ struct Stepped {
 
 impl Stepped {
     fn new(reader: Guid, qos: Qos) -> Self {
-        let ((local, remote), network) = (nodes(), Recorder::default());
+        Self::with_nodes(nodes(), reader, qos)
+    }
+
+    /// The publisher is one that another bridge forwards.
+    fn forwarded(reader: Guid, qos: Qos) -> Self {
+        let (local, remote) = nodes();
+        Self::with_nodes((Node::new_forwarded(local.context(), "forwarded", "/").expect("a node"), remote), reader, qos)
+    }
+
+    fn with_nodes((local, remote): (Arc<Node>, Arc<Node>), reader: Guid, qos: Qos) -> Self {
+        let network = Recorder::default();
         let (publisher, policy) = (publisher(&local, "/t", qos), Policy::default());
         let mirrors = Arc::new(Mirrors::new(remote.context().id()));
         let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, qos), &policy, at(0));
@@ -410,7 +420,7 @@ fn a_publisher_sees_a_message_as_taken_only_when_the_reader_has_acknowledged_it(
 
 #[test]
 fn the_history_of_a_forwarded_publisher_is_withheld_from_volatile_readers() {
-    let mut stepped = Stepped::new(READER, latched(10));
+    let mut stepped = Stepped::forwarded(READER, latched(10));
     let volatile = Guid([4; 16]);
     stepped.add_reader(volatile, depth(10));
     for (sequence, is_history) in [(1, true), (2, false)] {
@@ -495,7 +505,7 @@ fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_
 #[test]
 fn a_message_keeps_its_timestamp_unless_another_clock_would_end_its_lifespan() {
     let timestamp_on_dds = |lifespan| {
-        let mut stepped = Stepped::new(READER, Qos { lifespan, ..depth(1) });
+        let mut stepped = Stepped::forwarded(READER, Qos { lifespan, ..depth(1) });
         let relayed = shoal_rmw::tools::Relayed {
             origin: 1,
             sequence: 1,
