@@ -34,7 +34,8 @@ pub fn installed_keys(prefixes: &[PathBuf], type_name: &str) -> Option<KeyFields
             return None;
         }
         let file = format!("share/{name}.idl");
-        prefixes.iter().find_map(|prefix| std::fs::read_to_string(prefix.join(&file)).ok())
+        // rosidl writes these files in Latin-1.
+        prefixes.iter().find_map(|prefix| std::fs::read(prefix.join(&file)).ok()).map(String::from_utf8_lossy_owned)
     };
     if !read(type_name)?.contains("@key") {
         return None;
@@ -230,6 +231,15 @@ fn contained(ty: FieldType, container: Container) -> Option<FieldType> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_type_has_its_keys_although_a_comment_is_in_latin_1() {
+        let prefix = shoal_test_support::TempDir::on_disk();
+        std::fs::create_dir_all(prefix.join("share/a/msg")).expect("a folder");
+        let idl = b"module a { module msg { struct B { @key long id; /* \xb0C */ double heat; }; }; };";
+        std::fs::write(prefix.join("share/a/msg/B.idl"), idl).expect("a file");
+        assert!(installed_keys(&[prefix.to_path_buf()], "a/msg/B").is_some());
+    }
 
     #[test]
     fn typedefs_sequences_and_annotations_are_understood() {

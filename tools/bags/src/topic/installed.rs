@@ -148,7 +148,7 @@ impl Definitions {
         let mut next = 0;
         while let Some(name) = listed.get(next) {
             let (package, short) = name.split_once("/msg/")?;
-            let mut file = String::from_utf8(read(&self.prefixes, name, "msg")?).ok()?;
+            let mut file = String::from_utf8_lossy_owned(read(&self.prefixes, name, "msg")?);
             if !file.ends_with('\n') {
                 file.push('\n');
             }
@@ -253,6 +253,8 @@ mod tests {
         let names: Vec<_> = top.lines().filter_map(|line| line.strip_prefix("MSG: ")).collect();
         assert_eq!(names, ["b/Mid", "a/Own", "b/Low"]);
         assert!(top.contains(&format!("int32 X=5\n{}\nMSG: b/Mid\nLow low\n", "=".repeat(80))), "{top}");
+        std::fs::write(prefix.join("share/b/msg/Latin.msg"), b"float64 x # in \xb5m\n").expect("a file");
+        assert_eq!(definitions.of("b/msg/Latin").as_deref(), Some("float64 x # in \u{fffd}m\n"));
         for unknown in ["b/msg/Torn", "b/srv/Low", "a/msg/../msg/Own", "Own", "b/msg/"] {
             assert_eq!(definitions.of(unknown), None, "{unknown}");
         }
