@@ -51,10 +51,10 @@ pub enum ObserveError {
     Open(OpenError),
     /// The domain's nodes run on another release.
     #[error(
-        "{path} belongs to rmw_shoal {}, but this program belongs to {}; {alive} of its contexts are alive. Use \
-         the program of the same release as those nodes",
+        "{path} belongs to rmw_shoal {}, but this program belongs to {}; {alive} of its contexts are alive. {}",
         theirs.as_other(),
-        Release::OWN
+        Release::OWN,
+        if *alive == 0 { "Run `shoal clean`" } else { "Use the program of the same release as those nodes" }
     )]
     Release {
         /// The registry file.

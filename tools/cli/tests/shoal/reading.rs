@@ -193,6 +193,7 @@ fn another_release_is_named_and_left_alone() {
     assert!(String::from_utf8_lossy(&doctor.stdout).contains("rmw_shoal 0.6.0 or older"));
     assert!(root.text(&["clean"]).contains("not changed"));
     drop(peer);
+    assert!(String::from_utf8_lossy(&root.shoal(&["ls"]).stderr).contains("Run `shoal clean`"));
     root.lines(&["clean"]);
     assert!(!root.domain().exists(), "once nobody lives there, its layout does not matter");
 }

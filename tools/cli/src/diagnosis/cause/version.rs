@@ -36,9 +36,8 @@ fn other_release(domain: &str, registry: &Path, alive: usize, theirs: Release, p
         theirs.as_other(),
         Release::OWN
     );
-    let stop = match members.first() {
-        Some(process) => format!("stop them (kill {}), and start them again", process.pid),
-        None => "stop them, and start them again".to_owned(),
-    };
+    let pids: Vec<String> = members.iter().map(|process| process.pid.to_string()).collect();
+    let kill = if pids.is_empty() { String::new() } else { format!(" (kill {})", pids.join(" ")) };
+    let stop = format!("stop them{kill}, and start them again");
     wrong(what, format!("{stop} with the same librmw_shoal.so as all others")).cause(Cause::Version)
 }
