@@ -65,7 +65,7 @@ pub trait Outgoing {
     /// Called after the message is written, and before any reader can find it.
     fn stamped(&self, _stamp: Stamp) {}
     /// The origin of the message, if its publisher only relays it. `None` if the publisher is the origin.
-    /// Only the publisher of a remote or forwarded node may relay messages.
+    /// Subscriptions use the origin only if the publisher's node is remote or forwarded.
     fn relayed(&self) -> Option<Relayed> {
         None
     }

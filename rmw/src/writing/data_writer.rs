@@ -352,7 +352,6 @@ impl DataWriter {
         transfer: &mut Option<OpenTransfer<'own>>,
     ) -> Result<Prepared<'a>> {
         let sample = |message: &'a dyn Outgoing| {
-            debug_assert!(self.info.relays || message.relayed().is_none(), "only a proxy relays messages");
             if has_hooks { Sample::of(message, size) } else { Sample::with(message, size, Related::Nothing) }
         };
         match content {
