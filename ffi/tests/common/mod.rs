@@ -6,7 +6,6 @@ pub mod native;
 
 use std::ffi::{CStr, CString, c_char, c_void};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 
@@ -80,14 +79,13 @@ pub fn options(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
 
 /// Like [`options`], but with the `SHOAL_DIR` that the process has inherited.
 pub fn options_of_role(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
-    static NEXT: AtomicUsize = AtomicUsize::new(1);
     watchdog();
     // SAFETY: structs by value and out-parameters that live across the calls.
     unsafe {
         let allocator = sys::rcutils_get_default_allocator();
         let mut options = sys::rmw_get_zero_initialized_init_options();
         ok(sys::rmw_init_options_init(&mut options, allocator));
-        options.domain_id = NEXT.fetch_add(1, Ordering::Relaxed);
+        options.domain_id = shoal_test_fixtures::next_domain();
         options.discovery_options.automatic_discovery_range = sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST;
         if let Some(enclave) = enclave {
             options.enclave = sys::rcutils_strdup(enclave.as_ptr(), allocator);
