@@ -15,6 +15,7 @@ use crate::matching::hash::TopicHash;
 use crate::matching::scope::Scope;
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
+use crate::memory::shortage::evictor_of;
 use crate::process::Process;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
@@ -58,6 +59,8 @@ pub struct Registry {
     pub(crate) index: u16,
     pub(crate) incarnation: u16,
     pub(crate) id: u64,
+    /// See [`Shortage::evictor`].
+    pub(crate) evictor: u32,
     scope: Scope,
     /// What `fork_generation` returned when the context joined. In a forked child it returns another number.
     fork: u32,
@@ -84,6 +87,7 @@ impl Registry {
         scope: Scope,
         fork: u32,
     ) -> Registry {
+        dir.set_member(true);
         Registry {
             hazards: HazardTable::new(&[]),
             turn_cell: None,
@@ -99,6 +103,7 @@ impl Registry {
             index: NO_ENTRY,
             incarnation: 0,
             id: 0,
+            evictor: evictor_of(NO_ENTRY, 0),
             scope,
             fork,
             reaping: Mutex::new(()),
@@ -125,8 +130,23 @@ impl Registry {
         self.index = index;
         self.incarnation = incarnation;
         self.id = id;
+        self.evictor = evictor_of(index, id);
         self.hint = AtomicUsize::new(first_hint(self.map.slots(), index));
         Ok(true)
+    }
+
+    /// Makes this member an evictor without an entry, which needs no memory. It holds the life byte of a free entry,
+    /// so that entry's id stays as it is, and others can tell whether this evictor is alive. False if no entry is free.
+    pub(crate) fn become_evictor(&mut self) -> bool {
+        let lock = |index: u16| Some((index, LivenessLock::try_take(&self.dir, &self.lock, index.into()).ok()??));
+        let is_free = |index: u16| {
+            self.map.context(index.into()).is_none_or(|entry| entry.word().state() == Some(ContextState::Free))
+        };
+        let free = bitmap::others(&self.map.header().taken).filter_map(lock).find(|(index, _)| is_free(*index));
+        let Some((index, liveness)) = free else { return false };
+        self.liveness = Some(liveness);
+        self.evictor = evictor_of(index, self.map.context(index.into()).map_or(0, ContextEntry::id));
+        true
     }
 
     /// Claims and fills a free entry. Returns its index, incarnation and id, and the lock that shows that this process
@@ -158,6 +178,7 @@ impl Registry {
             if let Some(inode) = pid_namespace() {
                 entry.set_pid_namespace(inode);
             }
+            entry.set_control_group(self.dir.capacity().control_group());
             entry.set(ContextState::Live, incarnation);
             crash_point!("registry.join.live");
             return Ok(Some((index as u16, incarnation, id, lock)));

@@ -21,6 +21,7 @@
 pub mod arena;
 pub mod background;
 pub mod bits;
+pub mod cgroup;
 pub mod crash;
 pub mod credit;
 pub mod doorbell;

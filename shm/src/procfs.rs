@@ -1,6 +1,9 @@
 //! Reads the text files of `/proc`.
 
+use std::fs::{File, OpenOptions};
 use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use procfs_core::FromRead;
@@ -26,6 +29,19 @@ pub fn parse<T: FromRead>(path: impl AsRef<Path>) -> Option<T> {
 pub fn processes(root: &Path) -> impl Iterator<Item = (u32, PathBuf)> {
     let entries = std::fs::read_dir(root.join("proc")).into_iter().flatten().flatten();
     entries.filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
+}
+
+/// The path that the file behind a link such as `/proc/PID/fd/3` has, or had before it was removed.
+pub fn path_of_open_file(link: &Path) -> Option<PathBuf> {
+    let target = std::fs::read_link(link).ok()?;
+    Some(target.to_str().and_then(|text| text.strip_suffix(" (deleted)")).map(PathBuf::from).unwrap_or(target))
+}
+
+/// Opens the file behind such a link with `O_PATH`, which has no side effects. `None` unless the file has or had this
+/// path: the descriptor may refer to another file by now.
+pub fn open_file_of(link: &Path, path: &Path) -> Option<File> {
+    let file = OpenOptions::new().read(true).custom_flags(libc::O_PATH).open(link).ok()?;
+    (path_of_open_file(Path::new(&format!("/proc/self/fd/{}", file.as_raw_fd())))? == path).then_some(file)
 }
 
 /// Some fields of the file `stat` of a process or thread: see proc_pid_stat(5).

@@ -94,7 +94,7 @@ impl<'a> ContextFiles<'a> {
         if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, self.ctx))) {
             self.evict_offers(&[]);
         }
-        self.registry.dir.empty_files(more_than, |name| segment(name).is_some_and(|segment| !is_held(segment)));
+        self.registry.dir.empty_segments(more_than, |name| segment(name).is_some_and(|segment| !is_held(segment)));
     }
 
     /// Drops the samples of a dead context, whose remaining slots are `closed`, and frees its pages. If the caller dies

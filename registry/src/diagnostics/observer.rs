@@ -148,9 +148,11 @@ impl Observer {
         }
         let path = DomainDir::parent_of(root, access).join(domain);
         let dir = DomainDir::open(root, access, domain).ok();
-        match (recovery::find(&path, dir.as_ref()), dir) {
+        match (recovery::find(&path, dir.as_ref()), access) {
             (Survivors::None, _) => by_path,
-            (Survivors::Reachable(files), Some(dir)) => {
+            (Survivors::Reachable(files), _) if dir.is_some() || !matches!(access, Access::User(_)) => {
+                // The survivors of a removed directory move to the new one.
+                let dir = DomainDir::open_or_create(root, access, domain).map_err(ObserveError::Dir)?;
                 let fail = |source| ObserveError::Io { path: path.clone(), source };
                 let lock = LockFile::reopen(&files.lock).map_err(fail)?;
                 Observer::of_files(dir, lock, &reopen(&files.registry, libc::O_RDONLY).map_err(fail)?)
@@ -197,6 +199,9 @@ impl Observer {
             _ => return Err(ObserveError::Damaged { path }),
         }
         let map = Map::read_only(view).ok_or(ObserveError::Damaged { path })?;
+        if !is_linked || map.header().alert.load(Ordering::Relaxed) != 0 {
+            dir.set_owners_of_removed_files(map.processes().collect());
+        }
         Ok(Observer { map, lock, dir: Arc::new(dir), registry, is_linked })
     }
 
@@ -210,10 +215,14 @@ impl Observer {
         !self.is_linked && self.has_members()
     }
 
-    /// Whether somebody has removed a file with messages of this endpoint's context.
+    /// Whether somebody has removed a file with messages of this endpoint's context, and readers cannot recover it.
     pub fn has_lost_segment(&self, endpoint: &Detail) -> bool {
-        self.map.header().alert.load(Ordering::Relaxed) == endpoint.ctx_id
-            || self.map.has_lost_segment(endpoint.slot.index, endpoint.ctx_id, |name| !self.dir.has(name))
+        let owner = endpoint.ctx_id;
+        let is_lost = |name: &str| {
+            !self.dir.has(name) && !self.map.is_open_in_owner(owner, name) && self.dir.open_to_read(name).is_err()
+        };
+        self.map.header().alert.load(Ordering::Relaxed) == owner
+            || self.map.has_lost_segment(endpoint.slot.index, owner, is_lost)
     }
 
     /// The domain's directory.

@@ -56,6 +56,8 @@ words! {
         distribution: AtomicU64,
         /// The inode number of the process's PID namespace.
         pid_namespace: AtomicU64,
+        /// Identifies the control group whose memory limit applies to the process.
+        control_group: AtomicU64,
         /// 1 if the process fails with an exit status other than 0.
         status_counts: AtomicU64,
         /// Of a reaped context that stays for its readers: 1 more than the bytes of its files.
@@ -158,6 +160,14 @@ impl ContextEntry {
     /// The PID namespace of the context `id`. `None` if that context has named none, or has left.
     pub(crate) fn pid_namespace(&self, id: u64) -> Option<u64> {
         self.load_of(id, &self.facts.pid_namespace)
+    }
+
+    pub(crate) fn control_group(&self) -> u64 {
+        self.facts.control_group.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_control_group(&self, id: u64) {
+        self.facts.control_group.store(id, Ordering::Relaxed);
     }
 
     pub(crate) fn set_pid_namespace(&self, inode: u32) {

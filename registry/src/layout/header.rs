@@ -28,7 +28,8 @@ words! {
         pub(crate) alert: AtomicU64,
         /// 1 once a process has alerted the others that the registry or the lock file was unlinked.
         pub(crate) unlink_alerted: AtomicU64,
-        _gap: AtomicU64,
+        /// The IPC namespace of all contexts so far: 0 before the first, and `u64::MAX` once two have differed.
+        pub(crate) ipc_namespace: AtomicU64,
 
         pub(crate) graph_generation: AtomicU64,
         _gap_after_generation: [AtomicU64; 7],

@@ -1,6 +1,7 @@
 //! The mapped registry file. It finds entries by index, and refuses those whose pages are not reserved. Each node or
 //! endpoint has a slot, which consists of a directory word, a hot cell and a detail slot.
 
+use super::bitmap;
 use super::context::ContextEntry;
 use super::detail::DetailSlot;
 use super::header::Header;
@@ -19,7 +20,7 @@ use super::writer_state::WriterState;
 use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;
 use shoal_shm::ring::RingDesc;
-use shoal_shm::segment::{ContextFile, CreateError, Segment, View, has_lost_pages};
+use shoal_shm::segment::{ContextFile, CreateError, Segment, View, find_open_file, has_lost_pages};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::timeline::Timeline;
 use shoal_shm::turn::TurnCell;
@@ -123,6 +124,17 @@ impl Map {
                 is_missing(&ContextFile::Segment(number).name(owner)) && segment(descriptor) == Some(number)
             })
         })
+    }
+
+    /// The id and the PID of each context that may have a process.
+    pub(crate) fn processes(&self) -> impl Iterator<Item = (u64, u32)> {
+        let entries = bitmap::members(&self.header().taken).filter_map(|index| self.context(index.into()));
+        entries.map(|entry| (entry.id(), entry.process().0))
+    }
+
+    /// Whether `/proc` shows that the context `owner` has the file `name` open.
+    pub(crate) fn is_open_in_owner(&self, owner: u64, name: &str) -> bool {
+        self.processes().any(|(id, pid)| id == owner && find_open_file(pid, name).is_some())
     }
 
     /// False once a page of the file was found missing.

@@ -233,6 +233,9 @@ fn check_header(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Op
 }
 
 pub(crate) fn leave(dir: &DomainDir, lock: &LockFile, beacon: &Beacon) {
+    // The last member removes the directory, also one that another member has created again.
+    dir.restore();
+    dir.set_member(false);
     beacon.release();
     let has_others = beacon.sees_others();
     if lock.is_named(dir, LOCK) {
@@ -321,8 +324,8 @@ impl AbandonedDomain {
     }
 
     /// The domain's directory.
-    pub fn path(&self) -> &Path {
-        self.dir.path()
+    pub fn dir(&self) -> &DomainDir {
+        &self.dir
     }
 
     /// Removes the domain, as the last context that leaves would have done. False when somebody has joined it

@@ -36,6 +36,7 @@ impl Registry {
         use_host_clock();
         let fork = fork_generation();
         let mut registry = Registry::without_entry(domain_files::enter(o)?, o.scope, fork);
+        registry.shortage().record_ipc_namespace();
         let mut entered = registry.take_entry(&o.enclave);
         if is_full(&entered) {
             // The table may be full of dead contexts that no process has noticed yet: reap them, then try again.
@@ -71,6 +72,16 @@ impl Registry {
         let fork = fork_generation();
         let mut registry = Registry::without_entry(domain_files::enter_existing(o)?, o.scope, fork);
         registry.take_entry("/").ok()?.then(|| Arc::new(registry))
+    }
+
+    /// Like [`try_join`](Self::try_join), only to free memory. The visitor has no entry in the table of contexts, so
+    /// this also works in a full file system. It must claim no slot.
+    pub fn visit(o: &JoinOptions) -> Option<Registry> {
+        use_host_clock();
+        let fork = fork_generation();
+        let mut registry = Registry::without_entry(domain_files::enter_existing(o)?, o.scope, fork);
+        registry.shortage().check_ipc_namespaces();
+        registry.become_evictor().then_some(registry)
     }
 
     /// Removes the files of other domains whose names start with `prefix` and whose processes were all killed. This is
@@ -195,6 +206,7 @@ impl Registry {
         if self.is_forked() {
             return;
         }
+        self.shortage().check_ipc_namespaces();
         Reaper::lock(self).find_and_reap(unread, usize::MAX);
         // Check only after releasing our locks: the logger may wait for a thread that is leaving the domain.
         FileCheck::of(self).check_files();

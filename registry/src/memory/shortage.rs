@@ -12,6 +12,9 @@ use crate::matching::qos::{History, Reliability};
 use crate::registry::Registry;
 use shoal_shm::offer::EVICTOR_BITS;
 use shoal_shm::sync::Ordering;
+use std::os::unix::fs::MetadataExt;
+
+const SEVERAL_NAMESPACES: u64 = u64::MAX;
 
 /// A dead context whose files have at most this many bytes keeps its samples, which are its last few short messages.
 pub(crate) const SMALL_FILES: u64 = 64 << 10;
@@ -55,9 +58,37 @@ impl<'a> Shortage<'a> {
         taken.filter_map(move |index| Some((index, self.registry.map.context(usize::from(index))?.id())))
     }
 
+    /// Whether the memory of the context with this index counts against the same limit as this process's.
+    pub fn is_in_own_control_group(self, index: u16) -> bool {
+        let own = self.registry.dir.capacity().control_group();
+        self.registry.map.context(index.into()).is_some_and(|entry| entry.control_group() == own)
+    }
+
+    /// Records this process's IPC namespace in the domain. A process that cannot find it out counts as different.
+    pub(crate) fn record_ipc_namespace(self) {
+        let own = std::fs::metadata("/proc/thread-self/ns/ipc").map_or(SEVERAL_NAMESPACES, |found| found.ino());
+        let word = &self.registry.map.header().ipc_namespace;
+        if word.compare_exchange(0, own, Ordering::Relaxed, Ordering::Relaxed).is_err_and(|first| first != own) {
+            word.store(SEVERAL_NAMESPACES, Ordering::Relaxed);
+        }
+        self.check_ipc_namespaces();
+    }
+
+    /// Whether the domain has had contexts in different IPC namespaces, which cannot read each other's System V
+    /// segments. If so, this context creates no more of those. A context records its namespace before it has any
+    /// endpoint, so a sender that has found a reader also finds that record.
+    #[inline]
+    pub fn check_ipc_namespaces(self) -> bool {
+        let differ = self.registry.map.header().ipc_namespace.load(Ordering::Relaxed) == SEVERAL_NAMESPACES;
+        if differ {
+            self.registry.dir.capacity().record_other_ipc_namespace();
+        }
+        differ
+    }
+
     /// This context's ID as an evictor. It is stored in an offer to claim that block for eviction.
     pub fn evictor(self) -> u32 {
-        evictor_of(self.registry.index, self.registry.id)
+        self.registry.evictor
     }
 
     /// Whether the process of an [`evictor`](Self::evictor) is alive, and so might still write. Makes one system call.
@@ -66,9 +97,9 @@ impl<'a> Shortage<'a> {
             return true;
         }
         let index = evictor as usize % MAX_CONTEXTS;
-        let is_in_entry =
-            self.registry.map.context(index).is_some_and(|entry| evictor_of(index as u16, entry.id()) == evictor);
-        is_in_entry && LivenessProbe::new(&self.registry.dir, &self.registry.lock).is_alive(index)
+        let id = self.registry.map.context(index).map_or(0, |entry| entry.id());
+        evictor_of(index as u16, id) == evictor
+            && LivenessProbe::new(&self.registry.dir, &self.registry.lock).is_alive(index)
     }
 
     /// Whether another context is cleaning up after dead ones, whose memory may then be free soon. Makes one system
@@ -101,6 +132,6 @@ impl<'a> Shortage<'a> {
 }
 
 /// A context's index, and above it as many bits of its id as fit.
-fn evictor_of(index: u16, id: u64) -> u32 {
+pub(crate) fn evictor_of(index: u16, id: u64) -> u32 {
     (id.wrapping_mul(MAX_CONTEXTS as u64) + u64::from(index)) as u32 % (1 << EVICTOR_BITS)
 }

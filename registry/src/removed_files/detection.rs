@@ -1,5 +1,5 @@
 //! How a context notices and logs that files of its domain were removed, as systemd does at a logout. A process that
-//! starts afterwards (a *newcomer*) may create a second domain, and then does not see the old members (*survivors*).
+//! starts afterwards (a *newcomer*) and cannot reach the old members (*survivors*) creates a second domain.
 //!
 //! A context checks its files when it joins and when it sweeps. A process that finds a removal changes the header's
 //! *alert word* and wakes all contexts, which then check too. The word is only a hint and needs no memory ordering: a
@@ -49,12 +49,16 @@ impl<'a> FileCheck<'a> {
         }
         let alert = self.registry.map.header().alert.load(Ordering::Relaxed);
         let is_alerted = self.registry.removals.seen.swap(alert, Ordering::Relaxed) != alert;
-        if let Some(removal) = self.find_removal() {
+        self.registry.dir.restore();
+        let removal = self.find_removal();
+        if removal.is_some() || is_alerted {
+            self.registry.dir.set_owners_of_removed_files(self.registry.map.processes().collect());
+        }
+        if let Some(removal) = removal {
             self.record(removal);
         }
-        let lacks_own_segment = || self.has_lost_segment(self.registry.id, |name| !self.registry.dir.has(name));
         // An alert for a removed segment is the id of the segment's owner.
-        if is_alerted && (alert == self.registry.id || lacks_own_segment()) {
+        if is_alerted && alert == self.registry.id {
             self.record(Removal::Segment(self.registry.id));
         }
         while let Some(removal) = self.registry.removals.next_to_log() {
@@ -82,7 +86,7 @@ impl<'a> FileCheck<'a> {
     }
 
     /// Records a finding. If it is new, alerts the other contexts.
-    fn record(self, removal: Removal) {
+    pub(super) fn record(self, removal: Removal) {
         if self.registry.removals.add(removal) {
             match removal {
                 // Alert only once per domain: every newcomer finds this again, and alerts disturb real-time threads.
@@ -105,11 +109,24 @@ impl<'a> FileCheck<'a> {
         self.check_files();
     }
 
-    /// For a reader that has not found the file `name` of the context `owner`. That is normal if the owner has stopped
+    /// For a reader that has not found the file `name` of the context `owner`. Returns whether it is worth trying
+    /// again, because the owner may still have the file open.
+    #[cold]
+    pub fn may_recover(self, owner: u64, name: &str) -> bool {
+        let Registry { map, dir, .. } = self.registry;
+        let may_recover = map.header().alert.load(Ordering::Relaxed) != 0 || map.is_open_in_owner(owner, name);
+        if may_recover {
+            dir.set_owners_of_removed_files(map.processes().collect());
+        }
+        may_recover
+    }
+
+    /// For a reader that cannot recover the file `name` of the context `owner`. That is normal if the owner has stopped
     /// using the segment. Otherwise the reader and the owner log the removal later.
     #[cold]
     pub fn report_missing_segment(self, owner: u64, name: &str) {
-        if self.has_lost_segment(owner, |used| used == name) {
+        let map = &self.registry.map;
+        if (0..map.slots() as u32).any(|index| map.has_lost_segment(index, owner, |used| used == name)) {
             self.report_removed_segment(owner);
         }
     }
@@ -126,9 +143,5 @@ impl<'a> FileCheck<'a> {
     #[cold]
     pub fn report_removed_segment(self, owner: u64) {
         self.record(Removal::Segment(owner));
-    }
-
-    fn has_lost_segment(self, owner: u64, is_missing: impl Fn(&str) -> bool) -> bool {
-        (0..self.registry.map.slots() as u32).any(|index| self.registry.map.has_lost_segment(index, owner, &is_missing))
     }
 }

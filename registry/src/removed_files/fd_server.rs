@@ -2,24 +2,25 @@
 //!
 //! The files `lock` and `registry` belong to the user who started the domain, and systemd removes them when that user's
 //! service stops or that user logs out (`RemoveIPC`). `/proc` does not show open files to other users. So each context
-//! has a socket `<context id>.keeper`, and answers each request with the two files.
+//! has a socket `<context id>.keeper`, and answers each request with the two files. A request that names one of the
+//! context's own files gets that file instead.
 //!
 //! The socket is removed with the context's other files. If the process dies during an answer, the newcomer gets the
 //! answer of another keeper, or finds no survivors.
 
 use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
+use crate::removed_files::warnings::Removal;
 use shoal_shm::background;
-use shoal_shm::segment::{Access, ContextFile, receive_files, reopen, send_files};
-use std::fs::File;
-use std::io;
-use std::os::fd::AsFd;
-use std::os::unix::net::UnixDatagram;
+use shoal_shm::segment::{Access, ContextFile, find_open_file, receive_files, reopen, send_files};
+use std::io::{self, Read};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// How often a keeper checks the domain's files. It polls, because no request wakes it once its socket is removed.
-const CHECK_PERIOD: Duration = Duration::from_secs(1);
+pub(super) const CHECK_PERIOD: Duration = Duration::from_secs(1);
 /// The keeper's stack is small, because `mlockall` would make all of it resident. The logger needs most of this.
 const STACK_SIZE: usize = 256 << 10;
 
@@ -54,7 +55,9 @@ impl<'a> Keeper<'a> {
         let mut current = self.registry.keeper.lock();
         match &*current {
             Some(socket) if self.registry.dir.has(&name) => return Ok(socket.clone()),
-            _ => {}
+            // The context's other files were probably removed too. Readers ask for them only after an alert.
+            Some(_) => FileCheck::of(self.registry).record(Removal::Unlinked),
+            None => {}
         }
         match self.registry.dir.bind(&name) {
             Ok(socket) => {
@@ -66,7 +69,16 @@ impl<'a> Keeper<'a> {
         }
     }
 
-    fn answer(self, newcomer: &File) -> io::Result<()> {
+    fn answer(self, newcomer: &UnixStream) -> io::Result<()> {
+        // The name was written before the request was sent.
+        let mut name = [0; 64];
+        newcomer.set_nonblocking(true)?;
+        if let Ok(len @ 1..) = (&*newcomer).read(&mut name) {
+            let name =
+                str::from_utf8(&name[..len]).ok().filter(|name| ContextFile::owner_of(name) == Some(self.registry.id));
+            let file = name.and_then(|name| find_open_file("self", name)).ok_or(io::ErrorKind::NotFound)?;
+            return send_files(newcomer, [file.as_fd()]);
+        }
         // Send a new descriptor. A copy of this context's own would share its locks, so the context would seem alive
         // for as long as the newcomer kept it.
         let lock = self.registry.lock.open_path()?;
@@ -101,7 +113,7 @@ fn serve(registry: &Weak<Registry>) {
         let Some(registry) = registry.upgrade() else { return };
         if let Ok(Some([newcomer])) = request {
             // The newcomer may have received its answer from another keeper already.
-            let _ = Keeper::of(&registry).answer(&newcomer);
+            let _ = Keeper::of(&registry).answer(&UnixStream::from(OwnedFd::from(newcomer)));
         }
         FileCheck::of(&registry).check_files();
     }

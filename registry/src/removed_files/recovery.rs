@@ -2,19 +2,20 @@
 //!
 //! A removed file cannot get its name back, but the survivors still have it open. So a newcomer gets `lock` and
 //! `registry` from a survivor: from its [keeper](crate::removed_files::fd_server) in a group's domain, and otherwise
-//! through `/proc`. That helps only while the domain's directory exists, because no process can create a file in a
-//! removed directory. A member's *beacon* is a lock outside that directory, so it shows that survivors exist.
+//! through `/proc`. Survivors of a removed directory [move](DomainDir::restore) to the new one, but those of a renamed
+//! or hidden one cannot be joined. A member's *beacon* is a lock outside that directory, which shows that it exists.
 
 use crate::layout::Words;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN};
 use crate::removed_files::beacon;
+use crate::removed_files::fd_server::CHECK_PERIOD;
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{ContextFile, DomainDir, Segment, receive_files, send_files};
+use shoal_shm::procfs::{open_file_of, path_of_open_file};
+use shoal_shm::segment::{Access, ContextFile, DomainDir, Segment, await_files, send_files};
 use std::collections::BTreeSet;
-use std::fs::{File, Metadata, OpenOptions, read_dir, read_link};
-use std::io::ErrorKind;
-use std::os::fd::{AsFd, AsRawFd};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::fs::{File, Metadata, read_dir, read_link};
+use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -52,9 +53,14 @@ pub(crate) fn find(path: &Path, dir: Option<&DomainDir>) -> Survivors {
         let reachable = processes.into_iter().find(|process| process.has_directory);
         return reachable.map_or(Survivors::Unreachable, |process| Survivors::Reachable(process.files));
     }
-    // There is a beacon, but no visible process. Its owner may just have been killed, so wait for the beacon to go.
-    let end = Instant::now() + BEACON_RELEASE_TIMEOUT;
+    // There is a beacon, but no visible process. Its owner may just have been killed, so wait for the beacon to go. Or
+    // it is another user's, whose keeper has yet to create its removed socket again.
+    let of_group = dir.filter(|dir| matches!(dir.access(), Access::Group(_)));
+    let end = Instant::now() + BEACON_RELEASE_TIMEOUT + of_group.map_or(Duration::ZERO, |_| CHECK_PERIOD);
     while beacon::has_members(path) {
+        if let Some(files) = of_group.and_then(ask_keepers) {
+            return Survivors::Reachable(files);
+        }
         if Instant::now() >= end {
             return Survivors::Unreachable;
         }
@@ -72,21 +78,14 @@ fn ask_keepers(dir: &DomainDir) -> Option<Files> {
     }
     // The wait ends at once if no keeper has received the request, or when all have dropped it.
     drop(theirs);
-    let end = Instant::now() + ANSWER_TIMEOUT;
-    loop {
-        ours.set_read_timeout(Some(end.checked_duration_since(Instant::now())?)).ok()?;
-        match receive_files(&ours) {
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            answer => return answer.ok()?.map(|[lock, registry]| Files { lock, registry }),
-        }
-    }
+    await_files(&ours, ANSWER_TIMEOUT).map(|[lock, registry]| Files { lock, registry })
 }
 
 /// A member of a domain, as `/proc` shows it to its own user and to root.
 pub(crate) struct Process {
     files: Files,
     lock: Metadata,
-    /// Whether the member's directory is the one that the domain's path leads to.
+    /// Whether the member's directory is the one that the domain's path leads to, or is removed and will be that one.
     has_directory: bool,
 }
 
@@ -135,8 +134,7 @@ fn examine(open: &Descriptors, their_dir: &Path, path: &Path, root: &Path, dir: 
     let is_our_domain = if their_dir == dir {
         // In another mount namespace, the same path may lead to another directory. Accept the process if its root is
         // ours, or is a removed directory of our file system, or if it has our mounts.
-        let theirs = open.open_unique(root)?.metadata().ok()?;
-        is_same(&theirs, &ours) || (theirs.nlink() == 0 && theirs.dev() == ours.dev()) || open.has_our_mounts()
+        open.is_or_was(root, &ours)? || open.has_our_mounts()
     } else {
         // The beacon of a renamed or unmounted directory still has the old name.
         beacon::has_member_with(path, &lock)
@@ -146,8 +144,10 @@ fn examine(open: &Descriptors, their_dir: &Path, path: &Path, root: &Path, dir: 
         return None;
     }
     // A process that has ended meanwhile is no survivor.
-    let theirs = open.open_unique(their_dir)?.metadata().ok()?;
-    let has_directory = dir.metadata().is_ok_and(|ours| is_same(&theirs, &ours));
+    let has_directory = match dir.metadata() {
+        Ok(current) => open.is_or_was(their_dir, &current)?,
+        Err(_) => open.open_all(their_dir).next()?.metadata().ok()?.nlink() == 0,
+    };
     Some(Process { files, lock, has_directory })
 }
 
@@ -165,7 +165,7 @@ struct Descriptors {
 impl Descriptors {
     fn of(process: &Path) -> Descriptors {
         let links = read_dir(process.join("fd")).into_iter().flatten().flatten().map(|entry| entry.path());
-        let with_target = |link: PathBuf| target_of(&link).map(|to| (link, to));
+        let with_target = |link: PathBuf| path_of_open_file(&link).map(|to| (link, to));
         Descriptors { process: process.to_owned(), links: links.filter_map(with_target).collect() }
     }
 
@@ -179,23 +179,25 @@ impl Descriptors {
         theirs.is_some() && theirs == read_link("/proc/thread-self/ns/mnt").ok()
     }
 
+    /// The files that have or had this path.
+    fn open_all(&self, path: &Path) -> impl Iterator<Item = File> {
+        self.links.iter().filter(move |(_, to)| to == path).filter_map(move |(link, _)| open_file_of(link, path))
+    }
+
     /// The file with this path. `None` if the process has several, because then it is unknown which files belong
     /// together.
     fn open_unique(&self, path: &Path) -> Option<File> {
-        // The descriptor may refer to another file by now. So open it with O_PATH, which has no side effects, and check
-        // the path again.
-        let open = |link: &PathBuf| OpenOptions::new().read(true).custom_flags(libc::O_PATH).open(link).ok();
-        let is_it = |file: &File| {
-            target_of(Path::new(&format!("/proc/self/fd/{}", file.as_raw_fd()))).is_some_and(|to| to == path)
-        };
-        let mut files = self.links.iter().filter(|(_, to)| to == path).filter_map(|(link, _)| open(link)).filter(is_it);
+        let mut files = self.open_all(path);
         let first = files.next()?;
         let found = first.metadata().ok()?;
         files.all(|other| other.metadata().is_ok_and(|other| is_same(&other, &found))).then_some(first)
     }
-}
 
-fn target_of(link: &Path) -> Option<PathBuf> {
-    let target = read_link(link).ok()?;
-    Some(target.to_str().and_then(|text| text.strip_suffix(" (deleted)")).map(PathBuf::from).unwrap_or(target))
+    /// Whether each directory with this path is `current`, or is a removed one of the same file system. `None` if the
+    /// process has none.
+    fn is_or_was(&self, path: &Path, current: &Metadata) -> Option<bool> {
+        let is_it =
+            |theirs: Metadata| is_same(&theirs, current) || (theirs.nlink() == 0 && theirs.dev() == current.dev());
+        self.open_all(path).filter_map(|dir| dir.metadata().ok()).map(is_it).reduce(|all, one| all && one)
+    }
 }

@@ -10,7 +10,7 @@ const ADVICE: &str = "`shoal doctor` reports how to keep systemd from removing t
 /// One finding.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Removal {
-    /// `lock` or `registry` was unlinked, but newcomers can still join.
+    /// Files were unlinked, but newcomers can still join.
     Unlinked,
     /// Newcomers start a second domain.
     CutOff,
@@ -28,8 +28,8 @@ impl Removal {
     pub(crate) fn warning(self, own: u64) -> String {
         match self {
             Removal::Unlinked => format!(
-                "the registry or the lock file of this domain was removed while its nodes run. New nodes still join \
-                 them, unless they cannot reach a running node. {ADVICE}"
+                "files of this domain were removed while its nodes run. New nodes still join them and get their \
+                 messages, unless they cannot reach the running processes. {ADVICE}"
             ),
             Removal::CutOff => REMOVED.to_owned(),
             Removal::Hidden => {

@@ -14,7 +14,7 @@ use shoal_registry::{
 };
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::futex::Deadline;
-use shoal_shm::segment::{ContextFile, DomainDir, Space};
+use shoal_shm::segment::{ContextFile, DomainDir, Orphans, Space};
 use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
@@ -25,7 +25,7 @@ use crate::domain::losses::LossLog;
 use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
-use crate::domain::memory::reclaim::{ReclaimState, Reclaimer};
+use crate::domain::memory::reclaim::{self, ReclaimState, Reclaimer};
 use crate::domain::neighbours::Advertisement;
 use crate::domain::notes;
 use crate::domain::place::{DomainLocation, DomainName};
@@ -125,7 +125,13 @@ impl Context {
         let journal_scope = JournalScope { access, domain: name.of_journals() };
         let domain = name.to_string();
         let join = JoinOptions { root, access, domain, enclave: options.enclave, scope: options.scope };
-        let registry = Registry::join(&join)?;
+        let registry = reclaim::join(&join)?;
+        if let Some(warning) = registry.dir().capacity().take_warning() {
+            log::warn!("{warning}");
+        }
+        if registry.dir().capacity().overflows() {
+            Orphans::find(Orphans::GRACE).remove();
+        }
         // The timeline is optional: without its file, `shoal` reports this context's callback times as unknown.
         let _ = registry.timeline().create_file(registry.dir(), registry.context_id());
         if let Some(prefix) = name.prefix().filter(|_| registry.is_first()) {
@@ -362,6 +368,7 @@ impl Context {
 
     /// Creates the block cache through which one endpoint allocates this context's shared memory.
     pub(crate) fn new_cache(&self) -> Cache {
+        self.registry.shortage().check_ipc_namespaces();
         Cache::new(self.arena.clone())
     }
 
@@ -393,7 +400,7 @@ impl Context {
     pub(crate) fn claim(&self, registration: &Registration<'_>) -> std::result::Result<SlotId, ClaimError> {
         let mut claimed = self.registry.slots().claim(registration);
         if let Err(ClaimError::NoSpace { needed, .. }) = claimed {
-            let mut reclaimer = self.reclaimer_for(needed as u64);
+            let mut reclaimer = self.reclaimer_for(needed as u64).in_files();
             while matches!(claimed, Err(ClaimError::NoSpace { .. })) && reclaimer.make_room() {
                 claimed = self.registry.slots().claim(registration);
             }

@@ -5,7 +5,6 @@
 //! [`LOG_PERIOD_NS`], and when the endpoint is destroyed. A thread that must not block, such as a real-time thread,
 //! leaves the logging to the background thread of the context's [`LossLog`].
 
-use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, channel, sync_channel};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -200,18 +199,10 @@ impl Drop for Losses {
     }
 }
 
-/// The advice to enlarge the file system of a domain.
-pub(crate) fn advice_to_enlarge(dir: &DomainDir) -> String {
-    match dir.path().ancestors().nth(2) {
-        Some(root) if root != Path::new("/dev/shm") => format!("make the file system of {} larger", root.display()),
-        _ => "make /dev/shm larger (docker run --shm-size)".into(),
-    }
-}
-
 /// What happened to the messages of an endpoint, and what to do.
 fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
     let total = tally.totals[cause as usize];
-    let larger = advice_to_enlarge(&endpoint.dir);
+    let larger = endpoint.dir.advice_to_enlarge();
     let name = &endpoint.name;
     let (role, what, result) = match endpoint.kind {
         Kind::Service => ("the server", "request", ", so their clients get no response"),
@@ -228,6 +219,10 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
             if tally.may_skip_unwanted { at_most } else { lost }
         ),
         LossCause::Shortage => format!("{lost}, because shared memory was short. Take them sooner, or {larger}"),
+        LossCause::Damaged if endpoint.dir.capacity().has_other_ipc_namespace() => format!(
+            "{lost}, because it cannot read the shared memory of their sender, which may have been beyond a full \
+             /dev/shm in another IPC namespace. Restart the sender, or {larger}"
+        ),
         LossCause::Damaged => format!(
             "{lost}, because it cannot read the shared-memory file of their sender, which is damaged, removed or \
              closed to it. Restart the sender, and run `shoal doctor`"

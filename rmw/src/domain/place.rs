@@ -5,13 +5,11 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 
 use shoal_registry::{Reach, Scope};
-use shoal_shm::segment::Access;
+use shoal_shm::segment::{Access, DEFAULT_ROOT, chosen_root};
 
 use crate::values::config::ignored;
 use crate::values::error::{Error, Result};
 use crate::values::machine;
-
-const DEFAULT_ROOT: &str = "/dev/shm";
 
 /// The settings of `SHOAL_DIR` and `SHOAL_GROUP`.
 #[derive(Clone, Debug)]
@@ -32,17 +30,6 @@ impl DomainLocation {
         let root = chosen_root().unwrap_or_else(|| DEFAULT_ROOT.into());
         Ok(DomainLocation { root, access: access_from_environment()? })
     }
-}
-
-/// Whether `root` is the default, `/dev/shm`, and the user has not set `SHOAL_DIR`.
-pub(crate) fn is_default_root(root: &Path) -> bool {
-    root == Path::new(DEFAULT_ROOT) && chosen_root().is_none()
-}
-
-/// The value of `SHOAL_DIR`. An empty value counts as unset, because compose files and service units turn an unset
-/// variable into an empty one.
-fn chosen_root() -> Option<PathBuf> {
-    std::env::var_os("SHOAL_DIR").filter(|root| !root.is_empty()).map(PathBuf::from)
 }
 
 /// Parses a value of `ROS_DOMAIN_ID` as rcl does, which uses `strtoul` with base 0: `052` and `0x2a` are 42, a blank or
@@ -182,6 +169,7 @@ impl fmt::Display for DomainName {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shoal_shm::segment::is_default_root;
 
     #[test]
     fn an_empty_shoal_dir_is_none() {

@@ -2,8 +2,9 @@
 //!
 //! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
 //! waits for reliable KEEP_ALL readers at that share. Its history and the samples that [QoS guarantees](Rank::Promised)
-//! may exceed the share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). Blocks below
-//! [`LARGE`] bytes are *small*: other processes cannot evict them. Up to [`MAX_IDLE_BYTES`] bytes are not worth trimming.
+//! may exceed the share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history), and so has a
+//! [KEEP_ALL history](shares::limit_of_whole_history). Blocks below [`LARGE`] bytes are *small*: other processes cannot
+//! evict them. Up to [`MAX_IDLE_BYTES`] bytes are not worth trimming.
 //!
 //! The data writer queries the free space (`statfs`) only when it needs more memory than before, or memory is short.
 //! Each query *grants* it a number of bytes that it may use without another query. Memory is *tight* if less than twice
@@ -97,7 +98,7 @@ impl RingMemory<'_> {
         let bytes = size.min(u32::MAX as usize) as u64;
         // Dropping samples is useless for a sample that would not fit even then.
         if bytes <= self.budget.share() || self.would_fit_alone(bytes) {
-            self.fit_into_share(|_| bytes);
+            self.fit_to_allocate(|_| bytes)?;
         }
         self.update_copy_request(bytes);
         self.allocate(bytes, |writer, cache| writer.reserve_chunk(cache, size))
@@ -106,10 +107,19 @@ impl RingMemory<'_> {
     /// Gives a full ring a slot for the next sample.
     #[cold]
     pub(crate) fn grow_ring(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
-        self.fit_into_share(Writer::growth);
+        self.fit_to_allocate(Writer::growth)?;
         self.allocate(self.writer.growth(), |writer, cache| writer.make_room(cache, ring))?;
         self.offer_samples();
         Ok(())
+    }
+
+    /// Makes the next samples readable in other IPC namespaces. The older ones stay where they are.
+    #[cold]
+    pub(crate) fn leave_system_v(&mut self, ring: &AtomicU64) {
+        self.cache.leave_system_v();
+        // Without memory for the ring, such readers count its samples as lost.
+        let _ = self.writer.move_if(self.cache, ring, Cache::is_system_v);
+        self.offer_samples();
     }
 
     /// Lets other processes evict the large samples. Call this only after marking the readers, because an evictor
@@ -249,6 +259,38 @@ impl RingMemory<'_> {
     fn fit_into_share(&mut self, more: impl Fn(&Writer) -> u64) {
         if !self.is_granted(&more) {
             self.shrink_to_share(more);
+        }
+    }
+
+    /// Like [`fit_into_share`](Self::fit_into_share), before the data writer allocates those bytes.
+    #[inline]
+    fn fit_to_allocate(&mut self, more: impl Fn(&Writer) -> u64) -> Result<(), AllocError> {
+        if self.is_granted(&more) {
+            return Ok(());
+        }
+        self.shrink_to_share(&more);
+        self.check_room_for_history(more(self.writer))
+    }
+
+    /// Nobody may drop a KEEP_ALL history, so it must not grow into the reserve, which all other nodes need.
+    #[inline(never)]
+    fn check_room_for_history(&self, more: u64) -> Result<(), AllocError> {
+        let needed = self.cache.in_use() + more;
+        let grows = needed > self.cache.bytes() && needed > self.budget.share() && self.writer.kept() > 0;
+        if !self.facts.has_history() || !self.facts.keeps_all || !grows {
+            return Ok(());
+        }
+        let (dir, owned) = (self.context.dir(), self.cache.bytes());
+        match dir.space() {
+            Some(space) if self.context.excess_of_pinned(shares::limit_of_whole_history, space, owned, needed) > 0 => {
+                let advice = format!(
+                    "give this publisher a depth or a lifespan (its KEEP_ALL history has {owned} bytes, and has to leave \
+                     a quarter of the shared memory to others), or {}",
+                    dir.advice_to_enlarge()
+                );
+                Err(AllocError::no_space(more, dir.path().to_owned(), advice))
+            }
+            _ => Ok(()),
         }
     }
 

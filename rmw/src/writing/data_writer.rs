@@ -232,6 +232,9 @@ impl DataWriter {
             return Err(Error::Finished);
         }
         state.readers.refresh_if_changed(self.context.registry(), &self.info);
+        if self.context.registry().shortage().check_ipc_namespaces() {
+            self.memory(state, size).leave_system_v(self.hot().ring());
+        }
         if self.info.is_lossless() && !state.rules.is_on_disk {
             self.wait_for_lossless(state, size, content)?;
         }
@@ -263,10 +266,9 @@ impl DataWriter {
         state.update_acknowledged();
         match waited {
             Err(Error::Timeout(why)) if affordable.is_some() => Err(Error::Timeout(format!(
-                "{why}. No more fit into the sender's share of {} bytes in {}; make that file system larger \
-                 (docker run --shm-size)",
+                "{why}. No more fit into the sender's share of {} bytes of shared memory; {}",
                 state.budget.in_flight(),
-                self.context.registry().dir().path().display()
+                self.context.dir().advice_to_enlarge()
             ))),
             waited => waited,
         }

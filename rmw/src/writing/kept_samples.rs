@@ -9,7 +9,6 @@ use shoal_shm::arena::Cache;
 use shoal_shm::ring::Writer;
 
 use crate::domain::context::Context;
-use crate::domain::losses::advice_to_enlarge;
 use crate::values::clock::mono_ns;
 use crate::writing::readers::{Readers, WriterInfo};
 
@@ -156,7 +155,7 @@ impl Warnings {
 fn warn(context: &Context, publisher: SlotId, what: &str) {
     let registry = context.registry();
     if let Some(own) = registry.graph().detail(publisher) {
-        let line = format!("a publisher of {} {what}, or {}", own.name, advice_to_enlarge(registry.dir()));
+        let line = format!("a publisher of {} {what}, or {}", own.name, registry.dir().advice_to_enlarge());
         context.loss_log().warn_later(line);
     }
 }

@@ -336,11 +336,11 @@ impl KeyTable {
             let topic = memory.registry.graph().detail(memory.slot).map(|detail| detail.name).unwrap_or_default();
             log::warn!(
                 "{topic}: the publisher drops the messages of its oldest keys, and subscriptions that miss them count \
-                 them as lost. It has {} keys in {} bytes; the limits are {MAX_KEYS} keys and its share of {}. Use \
-                 fewer keys, or make that file system larger (docker run --shm-size)",
+                 them as lost. It has {} keys in {} bytes; the limits are {MAX_KEYS} keys and its share of the \
+                 shared memory. Use fewer keys, or {}",
                 self.by_key.len(),
                 self.bytes,
-                memory.registry.dir().path().display()
+                memory.registry.dir().advice_to_enlarge()
             );
         }
     }

@@ -136,6 +136,9 @@ impl Quota {
         }
         self.granted = self.share.min(shares::grant(space, needed.max(owned)));
         self.denied_at = (needed > self.share).then(mono_ns);
+        if let Some(warning) = context.dir().capacity().take_warning() {
+            context.loss_log().warn_later(warning);
+        }
         self.at_risk = at_risk;
         self.shortages = context.registry().shortage().count();
     }

@@ -82,6 +82,9 @@ impl Responses {
             return;
         }
         let registry = context.registry();
+        if registry.shortage().check_ipc_namespaces() {
+            self.cache.leave_system_v();
+        }
         let is_gone = |ring: &ClientRing| registry.graph().slot_state(ring.client).is_none();
         let gone: Vec<_> = self.clients.iter().filter(|(_, ring)| is_gone(ring)).map(|(client, _)| *client).collect();
         for client in gone {

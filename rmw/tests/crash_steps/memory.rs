@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use shoal_registry::{Registry, Usage};
 use shoal_rmw::Publisher;
-use shoal_test_support::TempDir;
+use shoal_test_support::{DOCKER_SHM, TempDir, in_default_container, system_v_segments};
 
 use super::scene::{Scene, options, root};
 use super::victim::{Stage, Victim};
@@ -27,6 +27,31 @@ pub fn make_files(stage: &Stage) {
     send(&long, vec![2; 8 << 20]);
     drop(long);
     stage.say("survived");
+}
+
+/// A victim that creates a System V segment, and removes it.
+pub fn overflow(stage: &Stage) {
+    let long = publisher(&node(&context(stage.domain), "victim"), "/long", depth(1));
+    stage.arm();
+    send(&long, vec![2; DOCKER_SHM]);
+}
+
+#[test]
+fn a_system_v_segment_goes_with_the_dead_at_any_step() {
+    in_default_container(|| {
+        for (step, left) in [("system_v.marked", 0), ("system_v.created", 1), ("system_v.removed", 0)] {
+            for has_survivor in [true, false] {
+                let domain = next_domain();
+                let survivor = has_survivor.then(|| context(domain));
+                Victim::start(Path::new(""), domain, "overflow", step, 1).dies();
+                assert_eq!(system_v_segments().iter().filter(|segment| segment.key != 0).count(), left, "{step}");
+                let cleaner = survivor.unwrap_or_else(|| context(domain));
+                cleaner.registry().sweep_now();
+                assert_eq!(system_v_segments().len(), 0, "{step}");
+                assert_eq!(cleaner.dir().names().expect("its files").len(), 3, "{step}: registry, lock and timeline");
+            }
+        }
+    });
 }
 
 /// A victim that joins.

@@ -32,6 +32,7 @@ const ROLES: &[Role] = &[
     ("blocked publisher", credit::fill_up),
     ("slow reader", credit::read_slowly),
     ("file maker", memory::make_files),
+    ("overflow", memory::overflow),
     ("evictor", memory::evict),
     ("newcomer", memory::join),
     ("queue", working::produce),

@@ -137,24 +137,40 @@ fn a_newcomer_joins_the_nodes_whose_registry_or_lock_file_was_removed() {
 }
 
 #[test]
-fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_removed() {
+fn a_newcomer_gets_the_history_of_a_stopped_node_whose_directory_was_removed() {
     isolated(|| {
         logged::listen();
         // The domain's directory, that of the user, and SHOAL_DIR.
         for level in 0..3 {
-            let (domain, before) = (domain(), logged::said().len());
+            let domain = domain();
             let mut survivor = start_survivor(domain);
-            let path = context(domain).dir().path().to_owned();
-            std::fs::remove_dir_all(path.ancestors().nth(level).expect("a directory")).expect("ours");
-            std::fs::create_dir_all(domain_root()).expect("ours");
-            let newcomers = [context(domain), context(domain)];
-            let said = &logged::said()[before..];
-            assert!(said.len() == 2 && said.iter().all(|line| line.contains("second domain")), "{level}: {said:?}");
-            assert!(survivor.ask("publish").contains("start all of them again"), "{level}");
+            let old = node(&context(domain), "old");
+            let path = old.context().dir().path().to_owned();
+            // A second logout removes what has been created since the first.
+            for newest in [1, 2] {
+                survivor.signal(libc::SIGSTOP);
+                assert!(survivor.stops());
+                std::fs::remove_dir_all(path.ancestors().nth(level).expect("a directory")).expect("ours");
+                std::fs::create_dir_all(domain_root()).expect("ours");
+                let new = node(&context(domain), "new");
+                let readers = [&new, &old].map(|node| subscription(node, "/t", latched(1)));
+                assert_eq!(readers.each_ref().map(|reader| take_all(reader)), [[[newest]], [[newest]]], "{level}");
+                survivor.signal(libc::SIGCONT);
+                assert!(survivor.ask("publish").contains("New nodes still join"), "{level}");
+                assert_eq!(take_all(&readers[0]), [[2]]);
+                // Each side creates files.
+                for (from, to) in [(&old, &new), (&new, &old)] {
+                    let (map, viewer) = (publisher(from, "/map", depth(1)), subscription(to, "/map", depth(1)));
+                    send(&map, vec![3; 1 << 20]);
+                    assert_eq!(take_all(&viewer), [vec![3; 1 << 20]], "{level}");
+                }
+                assert!(!old.context().is_cut_off());
+            }
             survivor.finish();
-            drop((newcomers, context(domain)));
-            assert_eq!(logged::said().len(), before + 2, "{level}: the survivor has ended");
+            drop(old);
+            assert!(!path.exists(), "{level}: the last survivor has left files");
         }
+        assert!(logged::said().iter().all(|line| line.contains("New nodes still join")), "{:?}", logged::said());
     });
 }
 
@@ -270,12 +286,23 @@ fn a_reader_that_has_changed_its_user_logs_why_it_gets_nothing() {
 }
 
 #[test]
-fn reader_and_publisher_log_that_the_files_with_the_messages_were_removed() {
-    isolated(|| {
+fn a_reader_gets_the_messages_of_files_that_were_removed() {
+    let domain = domain();
+    let _survivor = start_survivor(domain);
+    let newcomer = context(domain);
+    remove(&newcomer, |name| name.contains('.'));
+    assert_eq!(take_all(&subscription(&node(&newcomer, "newcomer"), "/t", latched(1))), [[1]]);
+}
+
+#[test]
+fn reader_and_publisher_log_that_the_files_with_the_messages_were_removed_if_the_reader_cannot_reach_them() {
+    privileged(|| {
         logged::listen();
         let domain = domain();
         let survivor = start_survivor(domain);
         let newcomer = context(domain);
+        // As in another PID namespace.
+        mount("tmpfs", Path::new(&format!("/proc/{}", survivor.id())), 0, "").expect("an empty folder");
         remove(&newcomer, |name| name.contains('.'));
         let subscription = subscription(&node(&newcomer, "newcomer"), "/t", latched(1));
         assert_eq!(take_all(&subscription).len(), 0);

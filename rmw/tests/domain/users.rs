@@ -7,6 +7,7 @@ use std::process::Command;
 
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Reach, Scope};
+use shoal_test_support::{DOCKER_SHM, in_default_container, system_v_segments};
 use shoal_test_support::{Process, Right, TempDir, listen, may, parameter, say, until};
 
 const GROUP: u32 = 65020;
@@ -29,18 +30,15 @@ fn child() {
             say("ready");
             listen();
         }
+        "latch a map" => {
+            let publisher = publisher(&node(&context(1), "talker"), "/t", latched(3));
+            say(format!("{:?}", publisher.publish(&Bytes(vec![3; DOCKER_SHM])).map_err(|error| error.to_string())));
+            listen();
+        }
         "listen" => {
             let subscription = subscription(&node(&context(1), "listener"), "/t", latched(3));
             let sizes: Vec<_> = take_all(&subscription).iter().map(|body| (body[0], body.len())).collect();
             say(format!("{sizes:?}"));
-        }
-        "talk and log" => {
-            logged::listen();
-            let publisher = publisher(&node(&context(1), "talker"), "/t", latched(3));
-            send(&publisher, vec![1; 100]);
-            say("ready");
-            until("a warning", || logged::said().iter().any(|line| line.contains("start all of them again")));
-            say("warned");
         }
         "meet" | "meet elsewhere" | "meet nobody" | "have met" => meet(&role),
         _ => {
@@ -67,10 +65,11 @@ fn meet(role: &str) {
 
 fn become_user(uid: u32, member: bool) {
     let groups = [GROUP];
+    let gid = std::env::var("SHOAL_TEST_GID").map_or(uid, |gid| gid.parse().expect("a number"));
     // SAFETY: changes the ids of this process, which has one test thread that uses them; the list outlives the call.
     unsafe {
         assert_eq!(libc::setgroups(usize::from(member), groups.as_ptr()), 0);
-        assert_eq!(libc::setresgid(uid, uid, uid), 0);
+        assert_eq!(libc::setresgid(gid, gid, gid), 0);
         assert_eq!(libc::setresuid(uid, uid, uid), 0);
     }
 }
@@ -193,23 +192,52 @@ fn a_group_stays_whole_when_the_files_of_the_user_who_started_it_are_removed() {
 }
 
 #[test]
-fn idle_nodes_of_a_group_and_a_newcomer_of_another_user_log_that_all_files_were_removed() {
+fn a_newcomer_of_another_user_gets_the_history_of_a_group_after_all_files_were_removed() {
     if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
     let root = open_root();
-    let (survivor, witness) = (start(&root, "meet", ONE, true), start(&root, "talk and log", ONE, true));
-    survivor.hears("[]");
-    witness.hears("ready");
-    // A keeper that creates its socket again just before the folder is removed saves the folder, and so the domain.
-    until("the folder is gone", || {
+    let mut talker = start(&root, "talk", ONE, true);
+    talker.hears("ready");
+    for _ in 0..2 {
         remove_files_of(ONE, &root);
-        !root.join(format!("shoal-g{GROUP}/1")).exists()
+        let mut listener = start(&root, "listen", OTHER, true);
+        assert_eq!(hear(&listener), "[(1, 100), (2, 100000)]");
+        listener.finish();
+    }
+    talker.finish();
+}
+
+#[test]
+fn system_v_memory_of_a_group_is_open_to_that_group_alone() {
+    if !may(Right::OtherUsers) {
+        return;
+    }
+    in_default_container(|| {
+        watchdog();
+        let start = |role, uid, primary_group: u32| {
+            let mut command = process(Path::new(""), role, uid, true);
+            Process::start(
+                command.env("SHOAL_GROUP", GROUP.to_string()).env("SHOAL_TEST_GID", primary_group.to_string()),
+            )
+        };
+        // The kernel would open the segment to the other primary group too.
+        assert!(hear(&start("latch a map", ONE, ONE)).contains("no room"));
+        let mut talker = start("latch a map", ONE, GROUP);
+        talker.hears("Ok(1)");
+        assert_eq!(Vec::from_iter(system_v_segments().iter().map(|segment| segment.mode)), [0o660]);
+        assert_eq!(hear(&start("listen", OTHER, OTHER)), format!("[(3, {DOCKER_SHM})]"));
+        // Another user frees the pages, but cannot remove the segment.
+        let mut other = start("meet", OTHER, OTHER);
+        hear(&other);
+        talker.kill();
+        until("the pages to be freed", || {
+            start("meet", OTHER, OTHER).finish();
+            system_v_segments().iter().all(|segment| segment.resident == 0)
+        });
+        other.finish();
     });
-    let told = hear(&start(&root, "meet", OTHER, true));
-    assert!(told.contains("second domain"), "{told}");
-    witness.hears("warned");
 }
 
 #[test]

@@ -5,8 +5,10 @@ use super::allocator::Arena;
 use super::block::{Block, MAX_SEGMENT};
 use super::entries::OwnEntry;
 use super::error::AllocError;
+use crate::segment::Segment;
 use crate::segment::sys::page_size;
 use crate::sync::FIRST_SEGMENT;
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 /// While the arena has at most this many bytes, a new segment is as large as all earlier segments together.
@@ -34,8 +36,8 @@ impl Arena {
         let block = match self.take_free(rounded)? {
             Some(block) => Some(block),
             None => {
-                self.grow_or_make_room(rounded)?;
-                self.pool.take_whole(rounded)
+                let segment = self.grow_or_make_room(rounded)?;
+                self.pool.take(Block { segment, offset: 0, len: rounded })
             }
         };
         block.ok_or(AllocError::TooLarge { asked: len as u64, most: MAX_SEGMENT })
@@ -61,14 +63,26 @@ impl Arena {
     /// Takes a block from the free extent that fits best. If the file system is too full to reserve the pages of that
     /// extent again, takes the block from the best extent that has no holes.
     fn take_free(&mut self, len: u64) -> Result<Option<Block>, AllocError> {
-        let Some(best) = self.pool.best_fit(len) else { return Ok(None) };
+        let may_fill_files = LazyCell::new(|| self.backing.prefers_files(len));
+        let may_fill = |segment: &Segment| segment.is_system_v() || *may_fill_files;
+        let Some(best) = self.best_fit(len, may_fill) else { return Ok(None) };
         match self.fill_holes(best) {
             Ok(()) => Ok(self.pool.take(best)),
-            Err(error) => match self.pool.best_fit_without_holes(len) {
+            Err(error) => match self.best_fit(len, |_| false) {
                 Some(other) => Ok(self.pool.take(other)),
                 None => Err(error),
             },
         }
+    }
+
+    /// The start of the smallest free extent that has `len` bytes and that all readers can map. The block may have
+    /// holes only in a segment that `may_fill` accepts.
+    fn best_fit(&self, len: u64, may_fill: impl Fn(&Segment) -> bool) -> Option<Block> {
+        self.pool.fits(len).find(|&block| {
+            self.segments.get(&block.segment).is_some_and(|segment| {
+                self.backing.is_readable(segment) && (self.pool.holes_under(block).is_empty() || may_fill(segment))
+            })
+        })
     }
 
     /// Reserves the pages under a free range again. When this fails halfway, the pages that were reserved are ordinary
@@ -84,7 +98,7 @@ impl Arena {
 
     /// Adds a segment. If the file system is full, releases this arena's free memory, whose pieces were all too small
     /// for the block, and tries once more.
-    fn grow_or_make_room(&mut self, needed: u64) -> Result<(), AllocError> {
+    fn grow_or_make_room(&mut self, needed: u64) -> Result<u16, AllocError> {
         match self.grow(needed) {
             Err(AllocError::NoSpace { .. }) if self.pool.idle() > 0 => {
                 self.give_back(0);
@@ -95,8 +109,8 @@ impl Arena {
     }
 
     /// Adds a segment with room for further blocks. If the file system has no room for such a segment, adds one that is
-    /// just large enough for `needed` bytes.
-    fn grow(&mut self, needed: u64) -> Result<(), AllocError> {
+    /// just large enough for `needed` bytes. Returns its number.
+    fn grow(&mut self, needed: u64) -> Result<u16, AllocError> {
         let page = (page_size() as u64).min(FIRST_SEGMENT as u64);
         let needed = needed.next_multiple_of(page);
         // Limit a segment to a small part of the file system, because no other process can evict its unused bytes.
@@ -110,7 +124,7 @@ impl Arena {
         self.next_number += 1;
         self.pool.add(number, segment.len() as u64);
         self.segments.insert(number, Arc::new(segment));
-        Ok(())
+        Ok(number)
     }
 }
 

@@ -1,11 +1,9 @@
-//! Where an arena gets its segments: from files, or from a heap budget that imitates a file system of a given size.
+//! Where an arena gets its segments: from a domain's directory, or from a heap budget that imitates a file system of a given size.
 
 use super::error::AllocError;
 use super::ranges::Range;
 use crate::offer;
 use crate::segment::{ContextFile, DomainDir, Segment};
-use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The source of an arena's segments.
@@ -36,12 +34,29 @@ impl Backing {
         dir.space().map(|space| space.total)
     }
 
+    /// Whether `len` more bytes belong into files, and not into System V memory.
+    pub(super) fn prefers_files(&self, len: u64) -> bool {
+        let Backing::Files { dir, .. } = self else { return true };
+        dir.prefers_files(len)
+    }
+
+    /// Whether all members of the domain can read a segment.
+    pub(super) fn is_readable(&self, segment: &Segment) -> bool {
+        !segment.is_system_v()
+            || !matches!(self, Backing::Files { dir, .. } if dir.capacity().has_other_ipc_namespace())
+    }
+
     pub(super) fn create(&mut self, number: u16, len: u64) -> Result<Segment, AllocError> {
         let bytes = usize::try_from(len).map_err(|_| AllocError::TooLarge { asked: len, most: usize::MAX as u64 })?;
         match self {
             Backing::Files { dir, context } => {
                 let name = ContextFile::Segment(number).name(*context);
                 check_space(dir, &name, len)?;
+                if !dir.prefers_files(len)
+                    && let Some(segment) = Segment::create_system_v(dir, &name, bytes)?
+                {
+                    return Ok(segment);
+                }
                 Ok(Segment::create(dir, &name, bytes)?)
             }
             Backing::Heap { left } => {
@@ -99,21 +114,17 @@ impl Backing {
     }
 }
 
-/// Fails early if a large reservation cannot succeed. The kernel would first take all free pages and then give them
-/// back, and meanwhile other processes would find the file system full.
+/// Fails if there is no space. Only a file system enforces its own limit, and it would first give all its free pages
+/// to a large reservation and then take them back. Meanwhile other processes would find it full.
 fn check_space(dir: &DomainDir, name: &str, len: u64) -> Result<(), AllocError> {
-    if len >= offer::LARGE && dir.space().is_some_and(|space| space.free < len) {
-        return Err(no_space(len, dir.path_of(name)));
+    if (len >= offer::LARGE || dir.capacity().overflows()) && dir.space().is_some_and(|space| space.free < len) {
+        return Err(AllocError::no_space(len, dir.path_of(name), dir.advice_to_enlarge()));
     }
     Ok(())
 }
 
 /// Subtracts `len` bytes from the remaining budget of a heap backing, or fails like a full file system.
 fn spend(left: &mut u64, len: u64) -> Result<(), AllocError> {
-    *left = left.checked_sub(len).ok_or_else(|| no_space(len, PathBuf::from("the heap")))?;
+    *left = left.checked_sub(len).ok_or_else(|| AllocError::no_space(len, "the heap".into(), "allow more".into()))?;
     Ok(())
-}
-
-fn no_space(needed: u64, path: PathBuf) -> AllocError {
-    AllocError::NoSpace { needed, what: "shared memory", path, source: io::Error::from_raw_os_error(libc::ENOSPC) }
 }

@@ -33,6 +33,9 @@ pub struct Cache {
     entries: BTreeMap<(u16, u64), OwnEntry>,
     /// New blocks of at least this many bytes get an entry.
     min_offered: u64,
+    /// A spare of at least this many bytes is checked before it is used again. This is `min_offered`, or 0 once the
+    /// cache [leaves System V memory](Self::leave_system_v).
+    min_checked: u64,
     in_use: u64,
     /// The bytes of the blocks without an entry, including the spares.
     unoffered: u64,
@@ -57,6 +60,7 @@ impl Cache {
             spares: Spares::default(),
             entries: BTreeMap::new(),
             min_offered: LARGE,
+            min_checked: LARGE,
             in_use: 0,
             unoffered: 0,
             period_end: 0,
@@ -71,13 +75,28 @@ impl Cache {
     pub fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
         let block = loop {
             match self.spares.take(len as u64) {
-                Some(block) if self.withdraw(block) => break block,
-                Some(evicted) => self.give_back(vec![evicted]),
+                Some(block) if block.len < self.min_checked || self.may_reuse(block) => break block,
+                Some(useless) => self.give_back(vec![useless]),
                 None => break self.alloc_slow(len)?,
             }
         };
         self.in_use += block.len;
         Ok(block)
+    }
+
+    #[inline]
+    fn may_reuse(&self, spare: Block) -> bool {
+        (self.min_checked != 0 || !self.is_system_v(spare)) && self.withdraw(spare)
+    }
+
+    /// From now on, returns the blocks in System V memory to the arena instead of using them again.
+    pub fn leave_system_v(&mut self) {
+        self.min_checked = 0;
+    }
+
+    /// Whether a block of this cache is in System V memory.
+    pub fn is_system_v(&self, block: Block) -> bool {
+        self.segment(block.segment).is_some_and(|segment| segment.is_system_v())
     }
 
     #[cold]
@@ -137,6 +156,7 @@ impl Cache {
     pub fn offer_smaller_blocks(&mut self) {
         // A block of two pages contains a whole page, wherever it begins.
         self.min_offered = LARGE.min(2 * page_size() as u64);
+        self.min_checked = self.min_checked.min(self.min_offered);
     }
 
     /// Only blocks of at least this many bytes are offered.

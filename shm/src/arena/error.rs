@@ -1,25 +1,20 @@
 //! The errors of an allocation.
 
-use crate::segment::CreateError;
-use std::io;
+use crate::segment::{CreateError, LARGER_FILE_SYSTEM};
 use std::path::PathBuf;
 
 /// Why [`Arena::alloc`](super::Arena::alloc) failed.
 #[derive(Debug, thiserror::Error)]
 pub enum AllocError {
-    /// The file system is full.
-    #[error(
-        "no room for {needed} bytes of {what} in {path} ({source}): free space there, or make the file system larger (a container needs e.g. --shm-size=1g)"
-    )]
+    /// The shared memory is full.
+    #[error("no room for {needed} bytes of shared memory in {path}: free some, or {advice}")]
     NoSpace {
         /// Bytes that were to be reserved.
         needed: u64,
-        /// What the bytes were for.
-        what: &'static str,
         /// The file.
         path: PathBuf,
-        /// The error from the operating system.
-        source: io::Error,
+        /// How a user gets more shared memory.
+        advice: Box<str>,
     },
     /// The requested block is larger than any segment can be.
     #[error("{asked} bytes in one piece are more than the {most} that a segment can hold: send less in one sample")]
@@ -43,10 +38,17 @@ pub enum AllocError {
     Segment(CreateError),
 }
 
+impl AllocError {
+    /// The error for `needed` bytes that do not fit.
+    pub fn no_space(needed: u64, path: PathBuf, advice: String) -> AllocError {
+        AllocError::NoSpace { needed, path, advice: advice.into() }
+    }
+}
+
 impl From<CreateError> for AllocError {
     fn from(error: CreateError) -> AllocError {
         match error {
-            CreateError::NoSpace { needed, what, path, source } => AllocError::NoSpace { needed, what, path, source },
+            CreateError::NoSpace { needed, path, .. } => AllocError::no_space(needed, path, LARGER_FILE_SYSTEM.into()),
             other => AllocError::Segment(other),
         }
     }

@@ -60,23 +60,9 @@ impl Pool {
         extents.len - holes
     }
 
-    /// Where a block of `len` bytes fits best: at the start of the smallest free extent that is long enough.
-    pub(super) fn best_fit(&self, len: u64) -> Option<Block> {
-        self.fits(len).next()
-    }
-
-    /// Like [`best_fit`](Self::best_fit), but skips candidates that overlap a hole.
-    pub(super) fn best_fit_without_holes(&self, len: u64) -> Option<Block> {
-        self.fits(len).find(|&block| self.holes_under(block).is_empty())
-    }
-
-    fn fits(&self, len: u64) -> impl Iterator<Item = Block> + '_ {
+    /// Where a block of `len` bytes fits: at the start of each free extent that is long enough, the smallest first.
+    pub(super) fn fits(&self, len: u64) -> impl Iterator<Item = Block> + '_ {
         self.by_size.range((len, 0, 0)..).map(move |&(_, segment, offset)| Block { segment, offset, len })
-    }
-
-    pub(super) fn take_whole(&mut self, len: u64) -> Option<Block> {
-        let block = self.best_fit_without_holes(len)?;
-        self.take(block)
     }
 
     /// Takes a block, which must be in one free extent and have no hole.

@@ -7,7 +7,7 @@ use super::region::Region;
 use super::slot::{Slot, left_behind};
 use super::strength::Strength;
 use super::writer::{Writer, too_large};
-use crate::arena::AllocError;
+use crate::arena::{AllocError, Block};
 use crate::crash_point;
 use crate::sync::{AtomicU64, EXHAUSTIVE, Ordering};
 
@@ -49,6 +49,22 @@ impl<S: Strength> Writer<S> {
             self.move_slow(arena, desc, log2_capacity)?;
         }
         Ok(())
+    }
+
+    /// Moves the ring to a new region of the same size, if `must_move` accepts the block of its region.
+    ///
+    /// # Errors
+    /// There is no memory for the new region. Nothing has changed.
+    pub fn move_if<A: BlockAllocator>(
+        &mut self,
+        arena: &mut A,
+        desc: &AtomicU64,
+        must_move: impl Fn(&A, Block) -> bool,
+    ) -> Result<(), AllocError> {
+        match &self.region {
+            Some(region) if must_move(arena, region.block) => self.move_slow(arena, desc, region.capacity().ilog2()),
+            _ => Ok(()),
+        }
     }
 
     fn next_log2_capacity(&self) -> u32 {

@@ -28,6 +28,16 @@ impl ContextFile<'_> {
         format!("{context:016x}.")
     }
 
+    /// The context that a file of this name belongs to.
+    pub fn owner_of(name: &str) -> Option<u64> {
+        u64::from_str_radix(name.split_once('.')?.0, 16).ok()
+    }
+
+    /// Whether a name is that of a file of offers.
+    pub(super) fn is_offers(name: &str) -> bool {
+        name.contains(".offers")
+    }
+
     /// The name of this file of a context.
     pub fn name(self, context: u64) -> String {
         match self {

@@ -4,12 +4,18 @@
 
 mod on_disk;
 mod parent;
+mod removed;
+mod segments;
 
 use super::access::{ATTEMPTS, Access, Sharing};
+use super::capacity::Capacity;
 use super::error::{DirError, OpenError};
 use super::level::{self, enter, not_opened, verify};
 use super::sys;
+use super::system_v::MARKER_BIT;
 use parent::Root;
+use removed::Recovery;
+pub use removed::find_open_file;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
@@ -30,6 +36,8 @@ pub struct DomainDir {
     access: Access,
     /// Whether the directory's file system stores an owner and a mode for each file.
     has_owners: bool,
+    capacity: Capacity,
+    recovery: Recovery,
 }
 
 impl DomainDir {
@@ -54,20 +62,7 @@ impl DomainDir {
                 Err(DirError::Io { source, .. } | DirError::Create { source, .. })
                     if source.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
-                Ok(dir) => {
-                    let domain = domain.to_owned();
-                    return Ok(DomainDir {
-                        root: root_dir,
-                        parent,
-                        dir,
-                        parent_name,
-                        domain,
-                        path,
-                        access,
-                        has_owners: true,
-                        mount_view: MountView::current(),
-                    });
-                }
+                Ok(dir) => return Ok(DomainDir::new(root, [root_dir, parent, dir], parent_name, domain, access)),
             }
         }
         let source = io::Error::other("another process keeps removing it");
@@ -90,17 +85,25 @@ impl DomainDir {
         };
         let parent = level(&root_dir, &parent_name, &parent_path)?;
         let dir = level(&parent, domain, &path)?;
-        Ok(DomainDir {
+        Ok(DomainDir::new(root, [root_dir, parent, dir], parent_name, domain, access))
+    }
+
+    /// `levels` are the open directories `root`, `root/parent_name` and `root/parent_name/domain`.
+    fn new(root: &Path, levels: [File; 3], parent_name: String, domain: &str, access: Access) -> DomainDir {
+        let [root_dir, parent, dir] = levels;
+        DomainDir {
+            path: root.join(&parent_name).join(domain),
+            capacity: Capacity::of(root, access, sys::space(&dir)),
             root: root_dir,
             parent,
             dir,
             parent_name,
             domain: domain.to_owned(),
-            path,
             access,
             has_owners: true,
             mount_view: MountView::current(),
-        })
+            recovery: Recovery::default(),
+        }
     }
 
     /// The directory below `root` that holds all domains of this user or group. It need not exist.
@@ -148,14 +151,6 @@ impl DomainDir {
         sys::stat_at(&self.dir, ".").is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
     }
 
-    /// Removes a file.
-    ///
-    /// # Errors
-    /// An I/O error, for example `NotFound`.
-    pub fn unlink(&self, name: &str) -> io::Result<()> {
-        sys::unlink_at(&self.dir, name, 0)
-    }
-
     /// The names of the files in the directory.
     ///
     /// # Errors
@@ -179,25 +174,6 @@ impl DomainDir {
             }
         };
         sys::each_name(&self.dir, remove).is_ok() || self.is_removed()
-    }
-
-    /// Releases the pages of each file that `is_wanted` accepts and that occupies more than `more_than` bytes.
-    /// Unlinking alone would release them only when no process maps the file any more.
-    pub fn empty_files(&self, more_than: u64, is_wanted: impl Fn(&str) -> bool) {
-        // If a step fails, the kernel frees the pages when the last process unmaps the file.
-        let _ = sys::each_name(&self.dir, &mut |name| {
-            if is_wanted(name) {
-                self.empty_file(name, more_than);
-            }
-        });
-    }
-
-    fn empty_file(&self, name: &str, more_than: u64) -> Option<()> {
-        sys::stat_at(&self.dir, name).ok().filter(|found| found.st_blocks as u64 * 512 > more_than)?;
-        let (file, found) = self.open_segment_to_write(name)?;
-        // Punch a hole instead of truncating the file: truncation would cause SIGBUS in a reader that is reading a
-        // slot.
-        sys::punch(&file, 0, found.len()).ok()
     }
 
     /// Opens a segment in order to free its pages. Segments are read-only for their owner, so this adds the write
@@ -247,22 +223,6 @@ impl DomainDir {
         written.and_then(|()| sys::rename(&self.dir, &new, name, 0)).inspect_err(|_| drop(self.unlink(&new)))
     }
 
-    /// The size and free space of the directory's file system. `None` if the file system has no limit.
-    pub fn space(&self) -> Option<sys::Space> {
-        sys::space(&self.dir)
-    }
-
-    /// How many bytes of the file system the files with this prefix take, as far as they can be listed.
-    pub fn bytes_of_files(&self, prefix: &str) -> u64 {
-        let mut bytes = 0;
-        let _ = sys::each_name(&self.dir, &mut |name| {
-            if name.starts_with(prefix) {
-                bytes += sys::stat_at(&self.dir, name).map_or(0, |found| found.st_blocks as u64 * 512);
-            }
-        });
-        bytes
-    }
-
     /// Opens an ordinary file of the directory for reading.
     ///
     /// # Errors
@@ -274,15 +234,36 @@ impl DomainDir {
     /// Creates a file that does not exist yet, and opens it for reading and writing. It gets the domain's mode,
     /// whatever the umask is.
     pub(crate) fn create_file(&self, name: &str, shared: Sharing) -> io::Result<File> {
-        let flags = libc::O_RDWR | libc::O_CREAT | libc::O_EXCL;
-        let mode = self.access.file_mode(shared);
-        let file = sys::open_at(&self.dir, name, flags, mode)?;
+        self.create_with_mode(name, self.access.file_mode(shared))
+    }
+
+    /// Creates the marker of a System V segment. It has the write permission, so that no evictor changes its mode.
+    pub(super) fn create_marker(&self, name: &str) -> io::Result<File> {
+        self.create_with_mode(name, self.access.file_mode(Sharing::Written) | MARKER_BIT)
+    }
+
+    fn create_with_mode(&self, name: &str, mode: u32) -> io::Result<File> {
+        let file = self.open_at(name, libc::O_RDWR | libc::O_CREAT | libc::O_EXCL, mode)?;
         match self.give_to_group(&file).and_then(|()| file.set_permissions(Permissions::from_mode(mode))) {
             Err(error) if self.has_owners => {
                 let _ = self.unlink(name);
                 Err(error)
             }
             _ => Ok(file),
+        }
+    }
+
+    /// Opens a file. Recovers if the file or the directory was [removed].
+    fn open_at(&self, name: &str, flags: libc::c_int, mode: u32) -> io::Result<File> {
+        let mut opened = sys::open_at(&self.dir, name, flags, mode);
+        let is_missing =
+            |opened: &io::Result<File>| opened.as_ref().is_err_and(|e| e.kind() == io::ErrorKind::NotFound);
+        if is_missing(&opened) && self.restore() {
+            opened = sys::open_at(&self.dir, name, flags, mode);
+        }
+        match is_missing(&opened).then(|| self.find_removed(name)).flatten() {
+            Some(removed) if flags & libc::O_CREAT == 0 => sys::reopen(&removed, flags),
+            _ => opened,
         }
     }
 
@@ -324,13 +305,11 @@ impl DomainDir {
     /// of that name from blocking this process.
     pub(crate) fn open_file(&self, name: &str, flags: libc::c_int) -> Result<(File, Metadata), OpenError> {
         let path = self.path_of(name);
-        let file = sys::open_at(&self.dir, name, flags | libc::O_NONBLOCK, 0).map_err(|source| {
-            match source.raw_os_error() {
-                Some(libc::ENOENT) => OpenError::Missing { path: path.clone() },
-                Some(libc::ELOOP) => OpenError::Symlink { path: path.clone() },
-                Some(libc::EISDIR | libc::ENXIO) => OpenError::NotRegular { path: path.clone() },
-                _ => OpenError::Io { what: "open", path: path.clone(), source },
-            }
+        let file = self.open_at(name, flags | libc::O_NONBLOCK, 0).map_err(|source| match source.raw_os_error() {
+            Some(libc::ENOENT) => OpenError::Missing { path: path.clone() },
+            Some(libc::ELOOP) => OpenError::Symlink { path: path.clone() },
+            Some(libc::EISDIR | libc::ENXIO) => OpenError::NotRegular { path: path.clone() },
+            _ => OpenError::Io { what: "open", path: path.clone(), source },
         })?;
         let found = self.verify_file(&file, name)?;
         Ok((file, found))

@@ -106,6 +106,8 @@ pub const REMOVED: &str = "the files of this domain were removed while its nodes
                            from now on do not see them; start all of them again. `shoal doctor` reports how to keep systemd \
                            from removing the files";
 
+pub(crate) const LARGER_FILE_SYSTEM: &str = "make the file system larger (a container needs e.g. --shm-size=1g)";
+
 const OTHER_DIRECTORY: &str = "set SHOAL_DIR to a directory that this process may read and write";
 
 const OPEN_FILES: &str = "raise the limit of open files (ulimit -n), or close some";
@@ -138,9 +140,7 @@ fn remedy(error: &io::Error, usual: &'static str) -> &'static str {
 #[derive(Debug, thiserror::Error)]
 pub enum CreateError {
     /// The file system is full, or this user's quota is.
-    #[error(
-        "no room for {needed} bytes of {what} in {path} ({source}): free space there, or make the file system larger (a container needs e.g. --shm-size=1g)"
-    )]
+    #[error("no room for {needed} bytes of {what} in {path} ({source}): free space there, or {LARGER_FILE_SYSTEM}")]
     NoSpace {
         /// Bytes that were asked for.
         needed: u64,

@@ -1,13 +1,15 @@
-//! A mapping of a file.
+//! A mapping of a file or of a System V segment.
 //!
 //! In a process that locks its future memory (`mlockall`), `mmap` reads every page of a new mapping. tmpfs allocates a
 //! page for each hole (a range of the file without pages) that is read, and the file's owner would never free that
 //! page, because it still counts it as a hole. So a file with holes is mapped without access (`PROT_NONE`), because the
 //! kernel does not read such a mapping. Access is allowed afterwards, and only pages with data are loaded. The mapping
-//! stays locked, so a page that is read later is locked from then on.
+//! stays locked, so a page that is read later is locked from then on. A System V segment cannot be mapped without
+//! access, so such a process does fill its holes, until the owner uses or removes them.
 
 use super::fault::{Guard, MAX_MAPPING_BYTES};
 use super::sys::{self, Protection};
+use super::system_v;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
@@ -21,7 +23,7 @@ pub(crate) struct Mapping {
     pages: Pages,
 }
 
-/// What `mmap` has returned. Dropping this unmaps it.
+/// What `mmap` or `shmat` has returned. Dropping this unmaps it.
 #[derive(Debug)]
 struct Pages {
     start: *mut libc::c_void,
@@ -56,6 +58,15 @@ impl Pages {
         }
     }
 
+    fn advise(&self, off: usize, len: usize, advice: libc::c_int) -> io::Result<()> {
+        assert!(off.checked_add(len).is_some_and(|end| end <= self.len), "the range is in the mapping");
+        // SAFETY: a part of this mapping, whose content other processes may change at any time anyway.
+        match unsafe { libc::madvise(self.start.wrapping_byte_add(off), len, advice) } {
+            0 => Ok(()),
+            _ => Err(io::Error::last_os_error()),
+        }
+    }
+
     fn is_locked(&self) -> bool {
         // SAFETY: the whole of this mapping. On Linux this call changes nothing, and fails for locked memory.
         let failed = unsafe { libc::msync(self.start, self.len, libc::MS_ASYNC | libc::MS_INVALIDATE) } != 0;
@@ -67,9 +78,7 @@ impl Pages {
     fn load_data(&self, file: &File) {
         let mut from = 0;
         while let Some(data) = sys::next_data(file, from).filter(|data| data.start < self.len) {
-            let (start, len) = (self.start.wrapping_byte_add(data.start), data.end.min(self.len) - data.start);
-            // SAFETY: a part of this mapping, whose content the call does not change.
-            unsafe { libc::madvise(start, len, libc::MADV_POPULATE_READ) };
+            let _ = self.advise(data.start, data.end.min(self.len) - data.start, libc::MADV_POPULATE_READ);
             from = data.end;
         }
     }
@@ -101,6 +110,35 @@ impl Mapping {
             pages.load_data(file);
         }
         Ok(Mapping::guarded(pages, protection))
+    }
+
+    /// Maps all of a System V segment.
+    pub(super) fn attach(segment: system_v::Id, protection: Protection) -> io::Result<Mapping> {
+        if segment.len > MAX_MAPPING_BYTES {
+            return Err(io::Error::from_raw_os_error(libc::ENOMEM));
+        }
+        let protection = if protection == Protection::Edit { Protection::EditByHandler } else { protection };
+        Ok(Mapping::guarded(Pages { start: segment.attach(protection)?, len: segment.len }, protection))
+    }
+
+    /// Allocates the pages under a range of a writable mapping. `off` is a multiple of the page size.
+    pub(super) fn populate(&self, off: usize, len: usize) -> io::Result<()> {
+        self.pages.advise(off, len, libc::MADV_POPULATE_WRITE)
+    }
+
+    /// Frees whole pages of a writable mapping, for all processes.
+    pub(super) fn punch(&self, off: usize, len: usize) -> io::Result<()> {
+        if !self.pages.is_locked() {
+            return self.pages.advise(off, len, libc::MADV_REMOVE);
+        }
+        // The kernel removes no locked page. Afterwards, each page is locked again when it is allocated.
+        let start = self.pages.start.wrapping_byte_add(off);
+        // SAFETY: locking changes no content, and the kernel checks the range.
+        unsafe { libc::munlock(start, len) };
+        let removed = self.pages.advise(off, len, libc::MADV_REMOVE);
+        // SAFETY: as for munlock.
+        unsafe { libc::mlock2(self.pages.start, self.pages.len, libc::MLOCK_ONFAULT) };
+        removed
     }
 
     fn guarded(pages: Pages, protection: Protection) -> Mapping {

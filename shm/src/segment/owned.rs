@@ -6,14 +6,17 @@ use super::dir::DomainDir;
 use super::error::{CreateError, OpenError};
 use super::map::Mapping;
 use super::sys::{self, Protection};
+use super::system_v::{self, Marker};
+use crate::lock::fork_generation;
 use crate::sync::{AtomicU64, HeapWords, words_at};
 use std::fs::{File, Metadata};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Memory that this process may write: a mapped file, or zeroed heap memory for tests and models. Dropping it unmaps
-/// the file, which stays until somebody unlinks it.
+/// Memory that this process may write: a mapped file, a System V segment, or zeroed heap memory for tests and models.
+/// Dropping it unmaps the memory, which stays until somebody unlinks its name.
 ///
 /// A file that may grow is only as long as what is in use. A longer one would cost memory in a process that locks its
 /// memory (`mlockall`): the kernel then loads every page of a mapping up to the end of the file, and in tmpfs that
@@ -28,8 +31,20 @@ pub struct Segment {
 }
 
 enum SegmentMemory {
-    Mapped { map: Mapping, file: File, path: PathBuf },
+    /// `file` has the pages, unless it is the marker of a System V segment.
+    Mapped {
+        map: Mapping,
+        file: File,
+        path: PathBuf,
+        system_v: Option<SystemV>,
+    },
     Heap(HeapWords),
+}
+
+struct SystemV {
+    id: system_v::Id,
+    /// The [`fork_generation`] of this process, if it has created the segment.
+    creator: Option<u32>,
 }
 
 impl Segment {
@@ -41,6 +56,38 @@ impl Segment {
         Segment::create_with(dir, name, len, len, Sharing::Read)
     }
 
+    /// Like [`create`](Self::create), but in System V memory. `None` if the key is taken or the kernel refuses.
+    ///
+    /// # Errors
+    /// The marker cannot be created. Then no file is left.
+    pub(crate) fn create_system_v(dir: &DomainDir, name: &str, len: usize) -> Result<Option<Segment>, CreateError> {
+        let path = dir.path_of(name);
+        let file = dir.create_marker(name).map_err(|source| creation_failed("create", len, &path, source))?;
+        crate::crash_point!("system_v.marked");
+        let create = || {
+            file.set_len(len as u64)?;
+            let id = system_v::Id::create(name, len, dir.access().file_mode(Sharing::Written))?;
+            crate::crash_point!("system_v.created");
+            let map = Mapping::attach(id, Protection::ReadWrite).and_then(|map| map.populate(0, len).map(|()| map));
+            map.map(|map| (id, map)).inspect_err(|_| drop(id.remove()))
+        };
+        match create() {
+            Ok((id, map)) => {
+                let system_v = Some(SystemV { id, creator: Some(fork_generation()) });
+                let memory = SegmentMemory::Mapped { map, file, path, system_v };
+                Ok(Some(Segment { memory, len, file_len: AtomicUsize::new(len) }))
+            }
+            Err(error) => {
+                // Not `dir.unlink`: a segment with this key belongs to somebody else.
+                let _ = sys::unlink_at(dir.file(), name, 0);
+                if error.kind() != io::ErrorKind::AlreadyExists {
+                    dir.capacity().record_refusal(error);
+                }
+                Ok(None)
+            }
+        }
+    }
+
     /// Like [`create`](Self::create), for a file to which other processes may write.
     pub(crate) fn create_shared(dir: &DomainDir, name: &str, len: usize) -> Result<Segment, CreateError> {
         Segment::create_with(dir, name, len, len, Sharing::Written)
@@ -50,8 +97,14 @@ impl Segment {
     pub(crate) fn open_to_evict(dir: &DomainDir, name: &str) -> Option<Segment> {
         let (file, found) = dir.open_segment_to_write(name)?;
         let len = usize::try_from(found.len()).ok()?;
-        let map = Mapping::with_holes(&file, len, Protection::ReadWrite).ok()?;
-        let memory = SegmentMemory::Mapped { map, file, path: dir.path_of(name) };
+        let (map, system_v) = match Marker::of(name, found.mode(), found.uid(), found.len()) {
+            Some(marker) => {
+                let id = marker.find().ok()?;
+                (Mapping::attach(id, Protection::ReadWrite), Some(SystemV { id, creator: None }))
+            }
+            None => (Mapping::with_holes(&file, len, Protection::ReadWrite), None),
+        };
+        let memory = SegmentMemory::Mapped { map: map.ok()?, file, path: dir.path_of(name), system_v };
         Some(Segment { memory, len, file_len: AtomicUsize::new(len) })
     }
 
@@ -92,7 +145,8 @@ impl Segment {
             path: path.clone(),
             source,
         })?;
-        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(reserved) })
+        let memory = SegmentMemory::Mapped { map, file, path, system_v: None };
+        Ok(Segment { memory, len, file_len: AtomicUsize::new(reserved) })
     }
 
     /// Maps the first `len` bytes of an existing file for reading and writing.
@@ -133,6 +187,11 @@ impl Segment {
         }
     }
 
+    /// Whether the memory is a System V segment.
+    pub fn is_system_v(&self) -> bool {
+        matches!(self.memory, SegmentMemory::Mapped { system_v: Some(_), .. })
+    }
+
     fn map(file: File, found: &Metadata, path: PathBuf, min_len: usize, len: usize) -> Result<Segment, OpenError> {
         if found.len() < min_len as u64 {
             return Err(OpenError::TooSmall { path, len: found.len(), needed: min_len as u64 });
@@ -142,7 +201,8 @@ impl Segment {
             path: path.clone(),
             source,
         })?;
-        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(min_len) })
+        let memory = SegmentMemory::Mapped { map, file, path, system_v: None };
+        Ok(Segment { memory, len, file_len: AtomicUsize::new(min_len) })
     }
 
     /// Zeroed heap memory of `len` bytes, rounded up to whole words. For tests and models.
@@ -161,13 +221,16 @@ impl Segment {
     /// # Errors
     /// The range is not mapped, or the file system is full. In the second case part of the range may be reserved.
     pub fn reserve_pages(&self, off: usize, len: usize) -> Result<(), CreateError> {
-        let SegmentMemory::Mapped { file, path, .. } = &self.memory else { return Ok(()) };
+        let SegmentMemory::Mapped { map, file, path, system_v } = &self.memory else { return Ok(()) };
         if off.checked_add(len).is_none_or(|end| end > self.len) {
             let source = io::Error::from_raw_os_error(libc::EINVAL);
             return Err(CreateError::Io { what: "reserve pages beyond the end of", path: path.clone(), source });
         }
-        sys::allocate(file, off as u64, len as u64)
-            .map_err(|source| creation_failed("reserve pages of", len, path, source))
+        let reserved = match system_v {
+            Some(_) => map.populate(off, len),
+            None => sys::allocate(file, off as u64, len as u64),
+        };
+        reserved.map_err(|source| creation_failed("reserve pages of", len, path, source))
     }
 
     /// Gives the pages that are entirely inside a byte range back to the file system, and returns whether any were
@@ -181,6 +244,7 @@ impl Segment {
             return false;
         }
         match &self.memory {
+            SegmentMemory::Mapped { map, system_v: Some(_), .. } => map.punch(start, end - start).is_ok(),
             SegmentMemory::Mapped { file, .. } => sys::punch(file, start as u64, (end - start) as u64).is_ok(),
             SegmentMemory::Heap(heap) => {
                 let words = &heap.words()[start / 8..end / 8];
@@ -197,10 +261,12 @@ impl Segment {
     /// The file is truncated instead of [punched](Self::punch). A process that locks its memory loads every page of its
     /// mappings up to the end of the file, and that would allocate the pages again.
     pub fn discard(&self) {
-        if let SegmentMemory::Mapped { file, .. } = &self.memory {
-            // If truncation fails, the kernel frees the pages when the last process unmaps the file.
-            let _ = file.set_len(0);
-        }
+        // If this fails, the kernel frees the pages when the last process unmaps them.
+        let _ = match &self.memory {
+            SegmentMemory::Mapped { map, system_v: Some(_), .. } => map.punch(0, map.len()),
+            SegmentMemory::Mapped { file, .. } => file.set_len(0),
+            SegmentMemory::Heap(_) => Ok(()),
+        };
     }
 
     /// `n` words from byte `off` on. `None` unless `off` is a multiple of 8 and the file is long enough.
@@ -260,6 +326,19 @@ impl Segment {
     #[allow(clippy::len_without_is_empty, reason = "a size in bytes, not a collection")]
     pub fn len(&self) -> usize {
         self.len
+    }
+}
+
+impl Drop for Segment {
+    /// Nobody else could find a System V segment whose marker was removed, so its creator removes it.
+    fn drop(&mut self) {
+        if let SegmentMemory::Mapped { file, system_v: Some(SystemV { id, creator }), .. } = &self.memory
+            && *creator == Some(fork_generation())
+            && file.metadata().is_ok_and(|marker| marker.nlink() == 0)
+        {
+            // The segment is still attached, so its ID has not passed to another one.
+            let _ = id.remove();
+        }
     }
 }
 

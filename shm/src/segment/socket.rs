@@ -6,7 +6,8 @@ use super::sys;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, RawFd};
-use std::os::unix::net::UnixDatagram;
+use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::time::{Duration, Instant};
 
 /// The control data of a message with `N` descriptors.
 #[repr(C)]
@@ -73,6 +74,18 @@ pub fn receive_files<const N: usize>(socket: impl AsFd) -> io::Result<Option<[Fi
     // SAFETY: the kernel has opened this many descriptors for this process, and nothing else owns them.
     let files: Vec<File> = rights.descriptors[..count].iter().map(|fd| unsafe { File::from_raw_fd(*fd) }).collect();
     Ok(files.try_into().ok())
+}
+
+/// Waits for one message of [`send_files`], until `timeout` has passed or all senders have closed the socket.
+pub fn await_files<const N: usize>(socket: &UnixStream, timeout: Duration) -> Option<[File; N]> {
+    let end = Instant::now() + timeout;
+    loop {
+        socket.set_read_timeout(Some(end.checked_duration_since(Instant::now())?)).ok()?;
+        match receive_files(socket) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            answer => return answer.ok()?,
+        }
+    }
 }
 
 impl<const N: usize> Rights<N> {

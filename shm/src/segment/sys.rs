@@ -147,7 +147,7 @@ pub struct Space {
 }
 
 /// The space of the file's file system. `None` if it has no limit.
-pub(crate) fn space(file: &File) -> Option<Space> {
+pub fn space(file: &File) -> Option<Space> {
     // SAFETY: all zeros is a valid value of this plain structure.
     let mut found: libc::statvfs64 = unsafe { std::mem::zeroed() };
     // SAFETY: an open descriptor, and a result that lives through the call.
@@ -239,6 +239,23 @@ pub(crate) fn effective_uid() -> u32 {
     unsafe { libc::geteuid() }
 }
 
+pub(crate) fn effective_gid() -> u32 {
+    // SAFETY: getegid takes nothing and cannot fail.
+    unsafe { libc::getegid() }
+}
+
+/// The computer's RAM in bytes.
+pub(crate) fn ram() -> u64 {
+    // SAFETY: sysconf takes no pointer.
+    u64::try_from(unsafe { libc::sysconf(libc::_SC_PHYS_PAGES) }).unwrap_or(0) * page_size() as u64
+}
+
+/// Makes the descriptor of `file` refer to the open file `to`, in one step.
+pub(crate) fn redirect(file: &File, to: &File) -> io::Result<()> {
+    // SAFETY: both descriptors are open, and stay open.
+    retry(|| unsafe { libc::dup3(to.as_raw_fd(), file.as_raw_fd(), libc::O_CLOEXEC) }).map(drop)
+}
+
 pub(crate) fn page_size() -> usize {
     // SAFETY: sysconf takes no pointer.
     usize::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
@@ -272,6 +289,8 @@ pub(crate) enum Protection {
     /// Read, and write to a private copy. The kernel copies a page at the first write to it. Until then the mapping
     /// costs no more than a read-only one.
     Edit,
+    /// Like `Edit`, for a System V segment. The kernel cannot map that privately, so the fault handler makes the copy.
+    EditByHandler,
 }
 
 impl Protection {
@@ -279,7 +298,7 @@ impl Protection {
     pub(super) fn access(self) -> libc::c_int {
         match self {
             // The first write to an editable mapping is a fault, whose handler records the edit and allows writing.
-            Protection::Read | Protection::Edit => libc::PROT_READ,
+            Protection::Read | Protection::Edit | Protection::EditByHandler => libc::PROT_READ,
             Protection::ReadWrite => libc::PROT_READ | libc::PROT_WRITE,
         }
     }
@@ -287,7 +306,7 @@ impl Protection {
     /// Whether writes reach the file, as a flag for `mmap`.
     pub(super) fn sharing(self) -> libc::c_int {
         match self {
-            Protection::Read | Protection::ReadWrite => libc::MAP_SHARED,
+            Protection::Read | Protection::ReadWrite | Protection::EditByHandler => libc::MAP_SHARED,
             Protection::Edit => libc::MAP_PRIVATE,
         }
     }

@@ -8,6 +8,7 @@ use super::error::OpenError;
 use super::fault::has_lost_pages;
 use super::map::Mapping;
 use super::sys::Protection;
+use super::system_v::Marker;
 use crate::sync::{AtomicU64, words_at};
 use std::fs::{File, Metadata};
 use std::os::unix::fs::MetadataExt;
@@ -53,7 +54,22 @@ impl View {
 
     fn open_for(dir: &DomainDir, name: &str, min_len: usize, protection: Protection) -> Result<View, OpenError> {
         let (file, found) = dir.open_file(name, libc::O_RDONLY)?;
-        View::map(&file, &found, dir.path_of(name), min_len, protection)
+        match Marker::of(name, found.mode(), found.uid(), found.len()) {
+            Some(marker) => View::attach(marker, dir.path_of(name), protection),
+            None => View::map(&file, &found, dir.path_of(name), min_len, protection),
+        }
+    }
+
+    fn attach(marker: Marker, path: PathBuf, protection: Protection) -> Result<View, OpenError> {
+        match marker.find().and_then(|segment| Mapping::attach(segment, protection)) {
+            Ok(map) => Ok(View { map }),
+            Err(source) => Err(match source.raw_os_error() {
+                // The segment is being removed, or is in another IPC namespace.
+                None | Some(libc::ENOENT | libc::EINVAL | libc::EIDRM) => OpenError::Missing { path },
+                Some(libc::ENOMEM | libc::EAGAIN) => OpenError::AddressSpace { needed: marker.len, path, source },
+                _ => OpenError::Io { what: "attach the System V segment of", path, source },
+            }),
+        }
     }
 
     /// Like [`open_growing`](Self::open_growing), for a file that is open for reading. It may have been removed.

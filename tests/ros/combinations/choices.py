@@ -21,7 +21,8 @@ CHOICES = {
     "depth": ["1", "10", "all"],
     "reliability": ["reliable", "best-effort"],
     "joins": ["early", "late"],
-    "memory": ["ample", "64MB"],
+    # `64MB` is a cap that the user has set. `docker` is a /dev/shm of that size with default settings.
+    "memory": ["ample", "64MB", "docker"],
     # What the reader's configuration file prescribes when the reader is more than BOUND messages behind.
     "bounds": ["unbounded", "keep-last", "shed", "wait"],
 }
@@ -140,12 +141,12 @@ class Combination:
         if self.bounds != "unbounded" and (self.is_tool or self.is_call or self.reader_is_on_dds):
             return False
         # The messages have to fit into the room of the map.
-        if self.trouble == "dead-map" and (self.memory != "64MB" or self.size == "8MB"):
+        if self.trouble == "dead-map" and (self.memory == "ample" or self.size == "8MB"):
             return False
         # The stand-in for a GPU has its own type of array, which allocates in each take.
         if self.source == "gpu" and self.reader == "reusing":
             return False
-        if self.trouble == "deep-history" and self.memory != "64MB":
+        if self.trouble == "deep-history" and self.memory == "ample":
             return False
         if self.is_call:
             has_service_qos = self.durability == "volatile" and self.reliability == "reliable"

@@ -364,10 +364,10 @@ def burst_length(world: World) -> int:
     """More than a depth of 10. Of the largest messages: more than fit into 64 MB, or else a few."""
     combination = world.combination
     is_calm = combination.trouble == "none" and combination.bounds == "unbounded" and not combination.bridges
-    has_room = combination.size == "2kB" and combination.memory == "ample"
+    has_room = combination.size == "2kB" and combination.memory != "64MB"
     if is_calm and has_room and combination.source == "plain" and model.has_back_pressure(combination):
         # Each of these has to arrive, so a rare loss shows too.
         return 1000
     if combination.size != "8MB":
         return 14
-    return 9 if combination.memory == "64MB" else 3
+    return 3 if combination.memory == "ample" else 9

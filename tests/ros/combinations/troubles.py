@@ -29,7 +29,7 @@ MAP_SIZE = 40_000_000
 FRAME_SIZE = 1_000_000
 
 #: How many frames are more than a publisher keeps for a reliable KEEP_ALL subscription, by the size of /dev/shm.
-TOO_MANY_FRAMES = {"64MB": 70, "ample": 300}
+TOO_MANY_FRAMES = {"64MB": 70, "docker": 300, "ample": 300}
 
 #: The messages of a deep history have this many bytes in all, and one of these sizes.
 HISTORY_BYTES = 70_000_000
@@ -135,7 +135,7 @@ def fill_history(world: World) -> None:
 def full_memory(world: World) -> Iterator[None]:
     """Another program leaves only 64 kB of /dev/shm, on the last host with rmw_shoal."""
     host = world.shoal_hosts()[-1]
-    if world.combination.memory == "64MB":
+    if world.combination.memory != "ample":
         path = f"/proc/{host.pid}/root/dev/shm/other-program"
         with open(path, "wb") as file:
             _fill(file.fileno())

@@ -162,12 +162,14 @@ class World:
         return self.folder / f"{len(self.processes):02}-{name}.log"
 
     def _variables(self, host: Host) -> dict[str, str]:
+        # An empty SHOAL_DIR counts as unset.
+        root = "" if self.combination.memory == "docker" else "/dev/shm"
         # Between hosts, Fast DDS must not try its own shared memory.
-        return {"SHOAL_DIR": "/dev/shm", "ROS_DOMAIN_ID": str(self.hosts.index(host) if host.foreign else 0),
+        return {"SHOAL_DIR": root, "ROS_DOMAIN_ID": str(self.hosts.index(host) if host.foreign else 0),
                 "ROS_LOG_DIR": str(self.folder / "ros"), "FASTDDS_BUILTIN_TRANSPORTS": "UDPv4"}
 
     def _host(self, name: str, on_dds: bool) -> Host:
-        size = "64m" if self.combination.memory == "64MB" else "2g"
+        size = "2g" if self.combination.memory == "ample" else "64m"
         self.hosts.append(Host(name, on_dds, size))
         return self.hosts[-1]
 

@@ -17,7 +17,7 @@ from . import roles
 
 
 def enter(host: int) -> None:
-    for kind in ("net", "mnt"):
+    for kind in ("net", "ipc", "mnt"):
         with open(f"/proc/{host}/ns/{kind}") as namespace:
             if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), 0) != 0:
                 raise OSError(ctypes.get_errno(), f"cannot enter the {kind} namespace of process {host}")

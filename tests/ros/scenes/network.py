@@ -48,7 +48,7 @@ class Host:
         self.name, self.foreign = name, foreign
         # `cat` holds the namespaces until the scene closes its input or dies.
         script = f"mount -t tmpfs -o size={shm_size} tmpfs /dev/shm && ip link set lo up && echo up && exec cat"
-        self.holder = subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", script],
+        self.holder = subprocess.Popen(["unshare", "--net", "--mount", "--ipc", "sh", "-c", script],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.holder.stdout and self.holder.stdout.readline(), f"cannot set up the host {name}"
         self.pid = self.holder.pid
@@ -61,7 +61,7 @@ class Host:
 
     def inside(self, *words: str) -> list[str]:
         """The command line that runs a program on this host."""
-        return ["nsenter", f"--target={self.pid}", "--net", "--mount", *words]
+        return ["nsenter", f"--target={self.pid}", "--net", "--mount", "--ipc", *words]
 
     def configure(self, line: str) -> None:
         subprocess.run(self.inside(*line.split()), check=True, timeout=PATIENCE)

@@ -3,7 +3,7 @@
 use clap::Parser;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::wait::{WaitStatus, waitpid};
-use shoal_test_support::domain_root;
+use shoal_test_support::{DOCKER_SHM, domain_root};
 use shoal_tests::{process, storm};
 use std::path::Path;
 
@@ -42,17 +42,17 @@ fn main() -> std::process::ExitCode {
     if good { std::process::ExitCode::SUCCESS } else { std::process::ExitCode::FAILURE }
 }
 
-/// Runs the storm in a PID namespace with its own `/dev/shm`. Nothing outside can be affected.
+/// Runs the storm as in a Docker container with default settings. Nothing outside can be affected.
 fn apart(options: storm::Options) -> bool {
     let child = process::fork_into(|| {
         process::die_with_parent();
         let root = Path::new("/dev/shm");
-        let mounted = process::own_tmpfs(root, 4 << 30).and_then(|()| process::own_proc());
-        if let Err(error) = mounted {
+        let mounted = process::own_tmpfs(root, DOCKER_SHM as u64).and_then(|()| process::own_proc());
+        if let Err(error) = mounted.and_then(|()| unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWNET)) {
             return i32::from(!beside_others(options, error));
         }
         // SAFETY: no other thread runs yet.
-        unsafe { std::env::set_var("SHOAL_DIR", root) };
+        unsafe { std::env::remove_var("SHOAL_DIR") };
         i32::from(!storm::run(options, root, true))
     });
     matches!(child.and_then(|child| waitpid(child, None)), Ok(WaitStatus::Exited(_, 0)))
@@ -60,6 +60,6 @@ fn apart(options: storm::Options) -> bool {
 
 /// Runs the storm without namespaces, because this process may not create them.
 fn beside_others(options: storm::Options, why: nix::Error) -> bool {
-    println!("skipped: PID namespaces and reused PIDs (not permitted: {why})");
+    println!("skipped: PID namespaces, reused PIDs and System V memory (not permitted: {why})");
     storm::run(options, domain_root(), false)
 }

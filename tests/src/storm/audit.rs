@@ -5,9 +5,8 @@ use super::survivors::LARGE;
 use super::talk::{DOMAIN, streams};
 use shoal_registry::{Detail, JoinOptions, Kind, Observer, Registry};
 use shoal_shm::ring::RingDesc;
-use shoal_shm::segment::{Access, DomainDir};
+use shoal_shm::segment::{Access, ContextFile, DomainDir};
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
@@ -48,7 +47,7 @@ impl Audit {
         let observer = Observer::open(root, Access::Owner, &options.domain).expect("an observer");
         let life_bytes = observer.live_context_count() as u64 - 1;
         let files = dir.names().expect("its files");
-        let sizes = sizes_by_context(&dir, &files);
+        let sizes = sizes_by_context(&dir);
         let slots = registry.graph().snapshot();
         let unexplained = sizes.iter().map(|(id, bytes)| bytes.saturating_sub(explained(&registry, &slots, *id))).sum();
         Self {
@@ -87,13 +86,13 @@ impl Audit {
 }
 
 /// The size of each context's files. Files with any other name count for context 0.
-fn sizes_by_context(dir: &DomainDir, files: &[String]) -> BTreeMap<u64, u64> {
+fn sizes_by_context(dir: &DomainDir) -> BTreeMap<u64, u64> {
     let mut sizes = BTreeMap::new();
-    for name in files.iter().filter(|name| *name != "registry") {
-        let id = name.split_once('.').and_then(|(id, _)| u64::from_str_radix(id, 16).ok()).unwrap_or(0);
-        let size = std::fs::metadata(dir.path().join(name)).map_or(0, |found| found.blocks() * 512);
-        *sizes.entry(id).or_default() += size;
-    }
+    dir.for_each_size("", |name, size| {
+        if name != "registry" {
+            *sizes.entry(ContextFile::owner_of(name).unwrap_or(0)).or_default() += size;
+        }
+    });
     sizes
 }
 

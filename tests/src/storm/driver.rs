@@ -12,7 +12,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
-use shoal_test_support::{Rng, slowed};
+use shoal_test_support::{DOCKER_SHM, Rng, slowed, system_v_segments};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -43,6 +43,9 @@ enum State {
     Dead(Instant),
 }
 
+/// After this many kills, the new segments change between files and System V memory.
+const KILLS_PER_PHASE: u64 = 40;
+
 struct Driver {
     board: &'static Board,
     points: &'static [String],
@@ -59,10 +62,12 @@ struct Driver {
     counts: KillCounts,
 }
 
-/// Runs a storm in this process, which must have a single thread. `namespaces` says that it may create namespaces and
-/// has PID 1 in its own. Returns whether there was no fault.
+/// Runs a storm in this process, which must have a single thread. `namespaces` says that it may create namespaces, and
+/// is the first process of a container with default settings. Returns whether there was no fault.
 pub fn run(options: Options, root: &Path, namespaces: bool) -> bool {
-    let points: &'static [String] = points::crash_points().leak();
+    let mut points = points::crash_points();
+    points.retain(|point| namespaces || !point.starts_with("system_v."));
+    let points: &'static [String] = points.leak();
     let mut driver = Driver {
         board: process::shared(),
         points,
@@ -94,6 +99,9 @@ impl Driver {
         self.stop_survivors();
         self.visit_lonely_domains();
         self.counts.left(self.board, &self.root);
+        for segment in if self.namespaces { system_v_segments() } else { Vec::new() } {
+            self.board.fault(Fault::Leftover, format_args!("{segment:?} is left behind"));
+        }
     }
 
     fn start_survivors(&mut self) {
@@ -146,6 +154,7 @@ impl Driver {
             if self.counts.kills() < self.options.kills {
                 self.fill();
             }
+            self.set_crowded(self.counts.kills() / KILLS_PER_PHASE % 2 == 0);
             std::thread::sleep(TICK);
             self.collect_statuses();
             for slot in 0..SLOTS {
@@ -164,9 +173,25 @@ impl Driver {
             }
         }
         bar.finish();
+        self.set_crowded(false);
         for victim in self.running.iter().flatten() {
             process::signal(victim.pid, Signal::SIGKILL);
         }
+    }
+
+    /// Lets another program take so much of the container's `/dev/shm` that all new segments are in System V memory.
+    fn set_crowded(&self, is_crowded: bool) {
+        let path = self.root.join("other-program");
+        if !self.namespaces || is_crowded == path.exists() {
+            return;
+        }
+        if !is_crowded {
+            return std::fs::remove_file(path).expect("it is ours");
+        }
+        let file = std::fs::File::create(path).expect("a file");
+        let free = shoal_shm::segment::space(&file).map_or(0, |space| space.free);
+        let len = free.saturating_sub(DOCKER_SHM as u64 / 5).max(1);
+        nix::fcntl::posix_fallocate(&file, 0, len.cast_signed()).expect("there is room");
     }
 
     /// Starts victims in free slots.

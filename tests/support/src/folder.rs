@@ -111,7 +111,7 @@ pub fn mount(kind: &str, at: &Path, flags: libc::c_ulong, options: &str) -> io::
     system(unsafe { libc::mount(kind.as_ptr(), at.as_ptr(), kind.as_ptr(), flags, options.as_ptr().cast()) })
 }
 
-fn system(result: libc::c_int) -> io::Result<()> {
+pub(crate) fn system(result: libc::c_int) -> io::Result<()> {
     match result {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),

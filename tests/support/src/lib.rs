@@ -31,6 +31,7 @@
 //!   or a chance. A Rust test that would race with a time-out of the product uses `in_simulated_time`. A wait that has
 //!   to be woken gets the time-out `A_DAY`, because a wait that times out reports its ready items too.
 
+mod container;
 mod folder;
 mod janitor;
 mod machine;
@@ -42,6 +43,7 @@ mod size;
 mod tests;
 mod time_limit;
 
+pub use container::{DOCKER_SHM, SystemVSegment, in_default_container, system_v_segments};
 pub use fastrand::Rng;
 pub use folder::{TempDir, domain_root, has_ample_shared_memory, mount, own_mounts};
 pub use janitor::supervised;

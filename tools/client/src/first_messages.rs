@@ -90,7 +90,10 @@ impl FirstMessages {
         }
         let dropped = registry.own(self.newcomers).take_dropped(|notice| notice.samples_after(0));
         if dropped > 0 && self.misses.fetch_add(1, Ordering::Relaxed) == 0 {
-            log::warn!("{}. Give it more CPU time, or make /dev/shm larger (docker run --shm-size)", Self::MISSED);
+            log::warn!(
+                "{}. Give it more CPU time, or more shared memory (`shoal doctor -v` shows its limit)",
+                Self::MISSED
+            );
         }
         let publishers = registry.graph().publishers_with_ended(self.since).into_iter();
         let found = publishers.filter(|detail| registry.scope().sees(detail.scope)).map(|detail| {

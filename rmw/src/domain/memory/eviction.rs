@@ -25,6 +25,7 @@ use std::rc::Rc;
 use shoal_registry::{Rank, Registry, SlotId};
 use shoal_shm::eviction::Offers;
 use shoal_shm::offer::{EvictableBlock, LARGE, Route};
+use shoal_shm::segment::{ContextFile, DomainDir, Limit, Space};
 
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::sample_ranks::SampleRanker;
@@ -33,6 +34,48 @@ use crate::values::clock::mono_ns;
 
 /// For this many nanoseconds, an expendable sample is ranked as `Queued`, so that a reader that keeps up still gets it.
 const FRESH_SAMPLE_NS: u64 = 1_000_000_000;
+
+/// Where a caller needs free space.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Room {
+    /// In any kind of segment.
+    Anywhere,
+    /// In the file system itself, as the registry does.
+    InFiles,
+}
+
+impl Room {
+    /// `u64::MAX` if there is no limit.
+    pub(super) fn free_bytes(self, dir: &DomainDir) -> u64 {
+        self.space(dir).map_or(u64::MAX, |space| space.free)
+    }
+
+    pub(super) fn space(self, dir: &DomainDir) -> Option<Space> {
+        match self {
+            Room::Anywhere => dir.space(),
+            Room::InFiles => dir.space_for_files(),
+        }
+    }
+
+    /// The offered blocks whose eviction makes this room.
+    fn candidates(self, registry: &Registry) -> Vec<Candidate> {
+        let (dir, shortage) = (registry.dir(), registry.shortage());
+        let limit = if self == Room::InFiles { Limit::FileSystem } else { dir.limit() };
+        let counts = |index| limit != Limit::ControlGroup || shortage.is_in_own_control_group(index);
+        let mut all = Vec::new();
+        for (index, id) in shortage.owners().filter(|(index, _)| counts(*index)) {
+            let mut in_files = HashMap::new();
+            let mut is_in_file = |segment| {
+                *in_files.entry(segment).or_insert_with(|| !dir.is_system_v(&ContextFile::Segment(segment).name(id)))
+            };
+            for offers in Offers::of(dir, index, id).map(Rc::new) {
+                let useful = offers.read().filter(|(_, it)| limit != Limit::FileSystem || is_in_file(it.block.segment));
+                all.extend(useful.map(|(entry, offer)| Candidate { offers: offers.clone(), entry, offer }));
+            }
+        }
+        all
+    }
+}
 
 /// A block that may be evicted.
 struct Candidate {
@@ -83,6 +126,7 @@ impl Queue {
 /// The blocks that could be evicted at one moment.
 pub(crate) struct Evictable<'a> {
     registry: &'a Registry,
+    room: Room,
     /// A block is idle if it was last used at this time or before, in ns of CLOCK_MONOTONIC.
     idle_since: u64,
     /// The blocks without a wanted sample that are idle, or whose publisher has no subscription. Least recently used
@@ -97,20 +141,15 @@ pub(crate) struct Evictable<'a> {
 
 impl<'a> Evictable<'a> {
     /// Finds the blocks. Those that were last used at least `unused_for` nanoseconds ago count as idle.
-    pub(super) fn find(registry: &'a Registry, peers: &Peers, unused_for: u64) -> Self {
-        let mut all = Vec::new();
-        for offers in
-            registry.shortage().owners().flat_map(|(index, id)| Offers::of(registry.dir(), index, id)).map(Rc::new)
-        {
-            all.extend(offers.read().map(|(entry, offer)| Candidate { offers: offers.clone(), entry, offer }));
-        }
+    pub(super) fn find(registry: &'a Registry, peers: &Peers, room: Room, unused_for: u64) -> Self {
+        let mut all = room.candidates(registry);
         let now = mono_ns();
         // An owner protects a block for a while by giving it a `used_at` in the future.
         all.retain(|candidate| candidate.offer.used_at <= now);
         let idle_since = now.saturating_sub(unused_for);
         all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
         let mut found =
-            Self { registry, idle_since, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
+            Self { registry, room, idle_since, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
         let mut ranker = SampleRanker::new(registry, peers);
         // Find the senders without readers, whose blocks are unneeded even if they were just used. A spare block
         // records no sender, so blocks are matched by owner and size.
@@ -172,25 +211,31 @@ impl<'a> Evictable<'a> {
         samples.fold(0, |sum, (_, candidate)| sum.saturating_add(candidate.offer.len))
     }
 
+    pub(super) fn free_bytes(&self) -> u64 {
+        self.room.free_bytes(self.registry.dir())
+    }
+
     pub(super) fn busy_bytes(&self) -> u64 {
         self.busy
     }
 
     /// How much of the domain's memory is evictable, and how much is pinned. Small expendable samples count as pinned,
     /// so that their [limit](super::shares::limit_of_small_expendable) holds whether or not they are offered.
-    pub(super) fn usage(&self) -> Usage {
+    pub(super) fn usage(&self, space: Space) -> Usage {
         let unread = self.unread.values().flat_map(|queue| &queue.samples);
         let unread = unread.filter(|(rank, sample)| *rank != Rank::Expendable || sample.offer.len >= LARGE);
         let blocks = unread.map(|(_, sample)| sample).chain(&self.unneeded);
         let evictable = blocks.map(|candidate| candidate.offer.len).fold(0, u64::saturating_add);
         let offered = evictable.saturating_add(self.busy).saturating_add(self.promised);
-        Usage { evictable, pinned: self.registry.dir().bytes_of_files("").saturating_sub(offered) }
+        // The domain may also have memory that counts against another limit.
+        let used = self.registry.dir().bytes_of_files("").min(space.total.saturating_sub(space.free));
+        Usage { evictable, pinned: used.saturating_sub(offered) }
     }
 
     /// Evicts blocks that nobody will read, until the file system has `wanted` free bytes.
     pub(super) fn evict_unneeded(&mut self, wanted: u64) {
         for candidate in std::mem::take(&mut self.unneeded) {
-            if free_bytes(self.registry) >= wanted {
+            if self.free_bytes() >= wanted {
                 return;
             }
             self.evict(&candidate);
@@ -199,7 +244,7 @@ impl<'a> Evictable<'a> {
 
     /// Evicts samples that are not promised, until the file system has `wanted` free bytes.
     pub(super) fn evict_unread(&mut self, wanted: u64) {
-        while !self.unread.is_empty() && free_bytes(self.registry) < wanted {
+        while !self.unread.is_empty() && self.free_bytes() < wanted {
             self.evict_next(mono_ns());
         }
     }
@@ -254,8 +299,4 @@ impl<'a> Evictable<'a> {
             state.count_drop();
         }
     }
-}
-
-pub(super) fn free_bytes(registry: &Registry) -> u64 {
-    registry.dir().space().map_or(u64::MAX, |space| space.free)
 }

@@ -5,7 +5,7 @@
 //! with `reclaim`, which uses `eviction` to choose the blocks that other contexts lose.
 
 pub(crate) mod closed_writers;
-mod eviction;
+pub(crate) mod eviction;
 pub(crate) mod peer_mappings;
 pub(crate) mod pinned;
 pub(crate) mod reclaim;

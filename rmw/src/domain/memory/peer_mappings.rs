@@ -19,6 +19,8 @@ use crate::values::error::{Error, Result};
 /// With more mapped segments of one peer than this, a reader drops them all and maps again what it needs.
 const VIEWS_PER_PEER: usize = 64;
 
+type Open = fn(&DomainDir, &str) -> std::result::Result<View, OpenError>;
+
 /// One context's mappings, by the peer's context id and the segment number.
 pub struct Peers {
     dir: Arc<DomainDir>,
@@ -49,7 +51,7 @@ impl Peers {
         }
         // Map without holding the lock, so that no reader waits while another reader maps. Two readers may then map the
         // same file.
-        let view = Arc::new(View::open(&self.dir, &ContextFile::Segment(segment).name(context))?);
+        let view = Arc::new(self.open_with(View::open, context, segment)?);
         let mut open = self.open.lock();
         if open.len() == open.capacity() {
             // Remove the entries of mappings that are gone, but only when the table is full. Doing it for each new
@@ -58,6 +60,17 @@ impl Peers {
         }
         open.insert((context, segment), Arc::downgrade(&view));
         Ok(view)
+    }
+
+    /// Maps a segment, also if somebody has removed its file.
+    fn open_with(&self, open: Open, context: u64, segment: u16) -> std::result::Result<View, OpenError> {
+        let name = ContextFile::Segment(segment).name(context);
+        match (open(&self.dir, &name), &self.registry) {
+            (Err(OpenError::Missing { .. }), Some(registry)) if registry.file_check().may_recover(context, &name) => {
+                open(&self.dir, &name)
+            }
+            (opened, _) => opened,
+        }
     }
 }
 
@@ -74,7 +87,7 @@ impl LoanViews {
         if let Some(index) = self.0.iter().position(|known| (known.0, known.1) == (context, segment)) {
             return Some(&self.0[index].2);
         }
-        let view = Arc::new(View::open_to_edit(&peers.dir, &ContextFile::Segment(segment).name(context)).ok()?);
+        let view = Arc::new(peers.open_with(View::open_to_edit, context, segment).ok()?);
         if self.0.len() >= VIEWS_PER_PEER {
             self.0.remove(0);
         }
@@ -184,12 +197,11 @@ impl PeerMemory<'_> {
         let view = match self.peers.view(self.views.context, segment) {
             Ok(view) => view,
             Err(OpenError::Missing { .. }) => {
-                self.is_missing.set(true);
-                if let Some(registry) = &self.peers.registry {
-                    registry.file_check().report_missing_segment(
-                        self.views.context,
-                        &ContextFile::Segment(segment).name(self.views.context),
-                    );
+                let name = ContextFile::Segment(segment).name(self.views.context);
+                // Nobody has removed a segment that is in another IPC namespace.
+                self.is_missing.set(!self.peers.dir.is_system_v(&name));
+                if let Some(registry) = self.peers.registry.as_ref().filter(|_| self.is_missing()) {
+                    registry.file_check().report_missing_segment(self.views.context, &name);
                 }
                 return None;
             }

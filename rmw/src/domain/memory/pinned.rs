@@ -1,13 +1,13 @@
 //! Measures the pinned memory of a domain, which no other process can evict, and limits the queues that add to it.
 //!
-//! Pinned memory is the size of the domain's files minus the offered blocks. This covers stopped processes and older
-//! releases too, and needs no shared counter that a killed process could leave wrong.
+//! Pinned memory is the size of the domain's files minus the offered blocks. This covers stopped processes too, and
+//! needs no shared counter that a killed process could leave wrong.
 
 use shoal_registry::Registry;
 use shoal_shm::segment::Space;
 use shoal_shm::sync::Mutex;
 
-use crate::domain::memory::eviction::Evictable;
+use crate::domain::memory::eviction::{Evictable, Room};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
@@ -58,7 +58,7 @@ impl PinnedMemory {
         if let Some(last) = self.0.lock().filter(is_current) {
             return last.usage;
         }
-        let usage = Evictable::find(registry, peers, 0).usage();
+        let usage = Evictable::find(registry, peers, Room::Anywhere, 0).usage(space);
         *self.0.lock() = Some(Measurement { usage, free: space.free, taken_at: mono_ns() });
         usage
     }

@@ -10,21 +10,21 @@
 //! - Another publisher's history of small samples. Its own publisher only stops it from growing beyond its limit.
 //! - The memory of a killed process, while its reaper is stopped.
 //! - The ring of a destroyed publisher's unread history, while its process is stopped.
-//! - Small or unread samples of another running domain.
+//! - Small samples of another running domain, and its unread samples unless a node needs the room to start.
 //! - The memory of other users outside the `SHOAL_GROUP`.
-//!
-//! `rmw_init` takes memory only from ended processes. So it fails in a full file system if it still has to create or
-//! grow the registry.
+//! - The large blocks of a process whose files were removed.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_registry::{AbandonedDomain, JoinOptions, Registry, Unread};
+use shoal_registry::{AbandonedDomain, JoinError, JoinOptions, Registry, Unread};
 use shoal_shm::background::is_real_time;
 use shoal_shm::futex::Deadline;
+use shoal_shm::segment::{CreateError, DomainDir, Orphans};
 use shoal_shm::sync::{AtomicBool, AtomicU64, Ordering, is_real_time_thread_blocked};
 
 use crate::domain::memory::closed_writers::ClosedWriters;
-use crate::domain::memory::eviction::{Evictable, free_bytes};
+use crate::domain::memory::eviction::{Evictable, Room};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
@@ -34,6 +34,9 @@ const MARGIN_BYTES: u64 = 16 << 10;
 
 /// The largest block that a node needs to start. To fit such a block, even the promised samples of dead processes go.
 const MAX_STARTUP_BLOCK_BYTES: u64 = 128 << 10;
+
+/// What a process that cannot join frees beyond the failed step: for the registry's header, and for its first segment.
+const JOIN_MARGIN_BYTES: u64 = 256 << 10;
 
 /// The maximum number of attempts. Others may take the freed room first, or may still be reading the blocks.
 const MAX_ATTEMPTS: u64 = 50;
@@ -55,8 +58,7 @@ fn reaper_timeout() -> Duration {
     REAPER_TIMEOUT
 }
 
-/// The minimum time between two precautionary clean-ups of other domains, in nanoseconds. Each clean-up briefly joins
-/// those domains, which invalidates the caches of their waits.
+/// The minimum time between two precautionary clean-ups of other domains, in nanoseconds.
 const OTHER_DOMAINS_PERIOD_NS: u64 = 10_000_000_000;
 
 /// What a context remembers between two [`Reclaimer`]s.
@@ -78,6 +80,49 @@ fn is_due(next: &AtomicU64, period: u64) -> bool {
     is_due
 }
 
+/// Joins a domain. Makes room if the registry has to be created or to grow in a full file system.
+pub(crate) fn join(options: &JoinOptions) -> Result<Arc<Registry>, JoinError> {
+    let mut joined = Registry::join(options);
+    for _ in 0..MAX_ATTEMPTS {
+        let Err(JoinError::Create(CreateError::NoSpace { needed, .. })) = joined else { break };
+        let wanted = needed + JOIN_MARGIN_BYTES;
+        let is_enough = [Unread::Keep, Unread::Evict]
+            .into_iter()
+            .any(|unread| domains(options).any(|domain| evict_in(&domain, Room::InFiles, wanted, unread, 0)));
+        // Even if eviction has failed, retry once: the registry may need less.
+        joined = Registry::join(options);
+        if !is_enough {
+            break;
+        }
+    }
+    joined
+}
+
+/// The domains of this user or group, which share the file system.
+fn domains(own: &JoinOptions) -> impl Iterator<Item = JoinOptions> {
+    let entries = std::fs::read_dir(DomainDir::parent_of(&own.root, own.access)).into_iter().flatten().flatten();
+    entries.filter_map(|entry| Some(JoinOptions { domain: entry.file_name().into_string().ok()?, ..own.clone() }))
+}
+
+/// Evicts in a domain that this context is not in, until `wanted` bytes are free. Returns whether they are. Removes the
+/// domain if all its processes were killed. Waits for no process.
+fn evict_in(domain: &JoinOptions, room: Room, wanted: u64, unread: Unread, unused_for: u64) -> bool {
+    let Some(registry) = Registry::visit(domain) else {
+        // Nothing can be done about a domain that cannot be removed.
+        if let Ok(Some(abandoned)) = AbandonedDomain::find(&domain.root, domain.access, &domain.domain) {
+            let _ = abandoned.remove();
+        }
+        return false;
+    };
+    registry.sweep_now();
+    let mut evictable = Evictable::find(&registry, &Peers::new(registry.dir().clone()), room, unused_for);
+    evictable.evict_unneeded(wanted);
+    if unread == Unread::Evict && evictable.free_bytes().saturating_add(evictable.unread_bytes()) >= wanted {
+        evictable.evict_unread(wanted);
+    }
+    evictable.free_bytes() >= wanted
+}
+
 /// Frees shared memory for one call that needs it.
 pub(crate) struct Reclaimer<'a> {
     registry: &'a Registry,
@@ -87,6 +132,7 @@ pub(crate) struct Reclaimer<'a> {
     state: &'a ReclaimState,
     /// The size of the failed allocation in bytes.
     size: u64,
+    room: Room,
     attempts: u64,
     is_hopeless: bool,
 }
@@ -100,7 +146,26 @@ impl<'a> Reclaimer<'a> {
         state: &'a ReclaimState,
         size: u64,
     ) -> Self {
-        Self { registry, peers, closed, join_options, state, size, attempts: 0, is_hopeless: false }
+        Self {
+            registry,
+            peers,
+            closed,
+            join_options,
+            state,
+            size,
+            room: Room::Anywhere,
+            attempts: 0,
+            is_hopeless: false,
+        }
+    }
+
+    /// Makes the room in the file system itself.
+    pub(crate) fn in_files(self) -> Self {
+        Self { room: Room::InFiles, ..self }
+    }
+
+    fn free_bytes(&self) -> u64 {
+        self.room.free_bytes(self.registry.dir())
     }
 
     /// Frees memory after an allocation has failed. Returns whether the caller should try the allocation again.
@@ -113,7 +178,7 @@ impl<'a> Reclaimer<'a> {
         self.registry.shortage().report();
         self.free_ended(Unread::Keep);
         // If the file system has no size limit, the allocation failed for another reason, such as a quota.
-        let can_fit = self.registry.dir().space().is_some_and(|space| self.size < space.total);
+        let can_fit = self.room.space(self.registry.dir()).is_some_and(|space| self.size < space.total);
         self.is_hopeless = !can_fit || !self.evict(self.size + self.attempts * MARGIN_BYTES);
         // Even if eviction has failed, retry once: the allocation may fit without the margin.
         true
@@ -121,20 +186,20 @@ impl<'a> Reclaimer<'a> {
 
     /// Evicts until `wanted` bytes are free. Returns false if that cannot succeed.
     fn evict(&self, wanted: u64) -> bool {
-        let fits_with = |more: u64| free_bytes(self.registry).saturating_add(more) >= wanted;
+        let fits_with = |more: u64| self.free_bytes().saturating_add(more) >= wanted;
         if fits_with(0) {
             return true;
         }
-        let mut evictable = Evictable::find(self.registry, self.peers, 0);
+        let mut evictable = Evictable::find(self.registry, self.peers, self.room, 0);
         evictable.evict_unneeded(wanted);
         if self.attempts == 1 && !fits_with(0) {
-            self.evict_in_other_domains(wanted, 0);
+            self.evict_in_other_domains(wanted, Unread::Keep, 0);
         }
         // If the unread samples would not be enough, also drop those of dead processes and destroyed endpoints.
         if !fits_with(evictable.unread_bytes()) {
             self.free_ended(Unread::Evict);
             // The samples of ended publishers may be free by now, and must not count twice.
-            evictable = Evictable::find(self.registry, self.peers, 0);
+            evictable = Evictable::find(self.registry, self.peers, self.room, 0);
             evictable.evict_unneeded(wanted);
         }
         let unread = evictable.unread_bytes();
@@ -144,42 +209,32 @@ impl<'a> Reclaimer<'a> {
             return true;
         }
         if !fits_with(unread.saturating_add(evictable.busy_bytes())) {
-            return self.size <= MAX_STARTUP_BLOCK_BYTES && self.registry.drop_half_of_ended();
+            return self.size <= MAX_STARTUP_BLOCK_BYTES
+                && (self.evict_in_other_domains(wanted, Unread::Evict, 0) || self.registry.drop_half_of_ended());
         }
         // The blocks that others are reading or evicting would be enough, so wait for them.
         std::thread::sleep(RETRY_DELAY);
         true
     }
 
-    /// Evicts what nobody will read in the other domains of this user or group, which share the file system, and
-    /// removes the domains whose processes were all killed. Waits for no process.
-    fn evict_in_other_domains(&self, wanted: u64, unused_for: u64) {
-        let Some(Ok(entries)) = self.registry.dir().path().parent().map(std::fs::read_dir) else { return };
-        let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
-        for domain in names.filter(|name| *name != self.join_options.domain) {
-            if free_bytes(self.registry) >= wanted {
-                return;
-            }
-            let options = JoinOptions { domain, ..self.join_options.clone() };
-            if let Some(other) = Registry::try_join(&options) {
-                other.sweep_now();
-                Evictable::find(&other, &Peers::new(other.dir().clone()), unused_for).evict_unneeded(wanted);
-            } else if let Ok(Some(abandoned)) = AbandonedDomain::find(&options.root, options.access, &options.domain) {
-                // Nothing can be done about a domain that cannot be removed.
-                let _ = abandoned.remove();
-            }
+    /// Like [`evict_in`], for all other domains. Also removes the System V segments that no domain has any more.
+    fn evict_in_other_domains(&self, wanted: u64, unread: Unread, unused_for: u64) -> bool {
+        if self.registry.dir().capacity().overflows() {
+            Orphans::find(Orphans::GRACE).remove();
         }
+        let mut others = domains(self.join_options).filter(|other| other.domain != self.join_options.domain);
+        others.any(|other| self.free_bytes() >= wanted || evict_in(&other, self.room, wanted, unread, unused_for))
     }
 
     /// Frees what no reader needs, before any allocation has failed. Of the large blocks, that is only those that were
     /// not used for `unused_for` nanoseconds. Returns the blocks that are left.
     pub(crate) fn free_unneeded(&self, unused_for: u64) -> Evictable<'a> {
         self.free_ended(Unread::Keep);
-        let mut evictable = Evictable::find(self.registry, self.peers, unused_for);
+        let mut evictable = Evictable::find(self.registry, self.peers, self.room, unused_for);
         evictable.evict_unneeded(u64::MAX);
         let is_tight = self.registry.dir().space().is_some_and(shares::is_tight);
         if is_tight && is_due(&self.state.next_visit, OTHER_DOMAINS_PERIOD_NS) {
-            self.evict_in_other_domains(u64::MAX, OTHER_DOMAINS_PERIOD_NS);
+            self.evict_in_other_domains(u64::MAX, Unread::Keep, OTHER_DOMAINS_PERIOD_NS);
         }
         evictable
     }

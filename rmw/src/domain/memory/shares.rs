@@ -1,4 +1,5 @@
-//! How the publishers of a computer share the file system of shared memory.
+//! How the publishers of a computer share the shared memory. This crate calls its whole
+//! [capacity](shoal_shm::segment::Capacity) the *file system*, also if a part is in System V memory.
 //!
 //! The rule is that of a network switch whose ports share one buffer: a queue may be only as long as the free space
 //! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too.
@@ -64,16 +65,28 @@ pub(crate) fn limit_of_pinned(space: Space, usage: Usage, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
     let of_others = usage.pinned.saturating_sub(owned);
     let headroom = available.saturating_add(usage.evictable).saturating_sub(of_others / 2);
-    let guaranteed = MIN_PINNED_BYTES.saturating_sub(of_others).max(MIN_QUEUE_BYTES);
     let ordinary_share = available.saturating_sub(2 * reserve(space)) / 2;
-    ordinary_share.max(headroom / 32).max(guaranteed)
+    ordinary_share.max(headroom / 32).max(guaranteed(usage, owned))
 }
 
 /// Like [`limit_of_pinned`], for a KEEP_LAST history. A history may be idle for ever, so this limit applies even before
-/// memory is tight. Memory that can be evicted counts as free, so that no history shrinks for a queue of images.
+/// memory is tight. Memory that can be evicted counts as free, so that no history shrinks for a queue of images. But
+/// other programs cannot evict, so half of the reserve has to be really free.
 pub(crate) fn limit_of_history(space: Space, usage: Usage, owned: u64) -> u64 {
-    let space = Space { free: space.free.saturating_add(usage.evictable), ..space };
-    limit_of_pinned(space, Usage { evictable: 0, ..usage }, owned)
+    let with_evictable = Space { free: space.free.saturating_add(usage.evictable), ..space };
+    let limit = limit_of_pinned(with_evictable, Usage { evictable: 0, ..usage }, owned);
+    let really_free = space.free.saturating_add(owned).saturating_sub(reserve(space) / 2);
+    limit.min(really_free.max(guaranteed(usage, owned)))
+}
+
+/// How many bytes a KEEP_ALL history may have: all that is free or can be evicted, except the reserve.
+pub(crate) fn limit_of_whole_history(space: Space, usage: Usage, owned: u64) -> u64 {
+    space.free.saturating_add(usage.evictable).saturating_add(owned).saturating_sub(reserve(space))
+}
+
+/// The pinned bytes that a queue may always have.
+fn guaranteed(usage: Usage, owned: u64) -> u64 {
+    MIN_PINNED_BYTES.saturating_sub(usage.pinned.saturating_sub(owned)).max(MIN_QUEUE_BYTES)
 }
 
 /// How many bytes a queue may use for expendable samples, however large its share is.

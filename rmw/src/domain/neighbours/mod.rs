@@ -17,9 +17,9 @@ use std::path::Path;
 
 use shoal_registry::{JoinOptions, Registry};
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{Access, DomainDir};
+use shoal_shm::segment::{Access, DomainDir, is_default_root};
 
-use crate::domain::place::{DomainName, is_default_root};
+use crate::domain::place::DomainName;
 use crate::values::machine::{self, SERVICES_ROOT};
 
 /// Advice for a user whose shell lacks the settings of the systemd units.

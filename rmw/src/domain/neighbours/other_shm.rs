@@ -12,6 +12,7 @@
 //! A user who sets `SHOAL_DIR` has chosen which nodes communicate. Such a process neither binds a socket nor reads the
 //! names.
 
+use shoal_shm::segment::is_default_root;
 use std::hash::{BuildHasher, RandomState};
 use std::net::Shutdown;
 use std::os::linux::net::SocketAddrExt;
@@ -19,7 +20,6 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 
-use crate::domain::place::is_default_root;
 use crate::values::machine;
 
 const PREFIX: &str = "rmw_shoal/";

@@ -32,8 +32,8 @@ impl DataWriter {
             cache.shrink(0);
             return Err(Error::Other(format!(
                 "no room to lend {size} bytes: this publisher has lent {lent} messages already, and less than a quarter \
-                 of the file system of {} is free; publish or return them, or make it larger (docker run --shm-size)",
-                self.context.registry().dir().path().display()
+                 of the shared memory is free; publish or return them, or {}",
+                self.context.dir().advice_to_enlarge()
             )));
         }
         let at = reserved.body(cache).and_then(|mut body| NonNull::new(body.as_mut_ptr()));

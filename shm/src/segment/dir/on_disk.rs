@@ -3,7 +3,7 @@
 //! On such a file system the options of the mount decide who may read and write, and every file shows the same owner
 //! and mode. So this process neither sets nor checks them.
 
-use super::{DomainDir, MountView, check_name, open_root};
+use super::{DomainDir, check_name, open_root};
 use crate::segment::access::Access;
 use crate::segment::error::DirError;
 use crate::segment::sys;
@@ -58,9 +58,10 @@ impl DomainDir {
         };
         let parent = open_level(&root_dir, &parent_name)?;
         let dir = open_level(&parent, domain)?;
-        let domain = domain.to_owned();
-        let mount_view = MountView::current();
-        Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain, path, mount_view, access, has_owners: false })
+        Ok(DomainDir {
+            has_owners: false,
+            ..DomainDir::new(root, [root_dir, parent, dir], parent_name, domain, access)
+        })
     }
 }
 

@@ -17,6 +17,7 @@
 //!    kernel then copies each page that the program writes to. A fault that is not a write, such as a jump into a
 //!    message, would then repeat forever. Not every CPU reports whether a fault was a write, so the handler limits the
 //!    number of faults: see [`MAX_WRITE_FAULTS`].
+//!    A System V segment has no private mappings, so there the handler makes the copy itself: see `private_copy`.
 //! 4. Every other fault goes to the handler that was installed before, or has its default effect.
 //!
 //! The handler calls only atomic operations and system calls, because nothing else is safe in a signal handler.
@@ -25,6 +26,7 @@
 //! ordering: a thread that faults got the mapping from the thread that made it, and with it everything that came
 //! before.
 
+mod private_copy;
 #[cfg(all(test, not(loom)))]
 mod tests;
 
@@ -57,6 +59,8 @@ const START_SHIFT: u32 = UNITS_SHIFT + UNITS_BITS;
 
 /// One word for each mapping, 0 for an unused entry. From the high bit down:
 /// `{start/4096:38 | (length/4096 rounded up) - 1:22 | edited:1 | editable:1 | writable:1 | lost:1}`
+///
+/// Editable and writable together mean [`Protection::EditByHandler`].
 static MAPPINGS: [AtomicU64; MAX_MAPPINGS] = [const { AtomicU64::new(0) }; MAX_MAPPINGS];
 /// How often each mapping has caused SIGSEGV.
 static FAULTS: [AtomicU16; MAX_MAPPINGS] = [const { AtomicU16::new(0) }; MAX_MAPPINGS];
@@ -89,6 +93,10 @@ impl Guard {
             Protection::Edit => {
                 install(libc::SIGSEGV, &PREVIOUS_SIGSEGV);
                 EDITABLE
+            }
+            Protection::EditByHandler => {
+                install(libc::SIGSEGV, &PREVIOUS_SIGSEGV);
+                EDITABLE | WRITABLE
             }
         };
         let (first, units) = (start.addr() / UNIT, len.div_ceil(UNIT).max(1));
@@ -193,13 +201,20 @@ fn replace_missing_page(at: usize) -> bool {
 /// is writable, or if there is no memory.
 fn allow_edit(at: usize) -> bool {
     let Some((index, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
-    let one_more = |faults| (faults < MAX_WRITE_FAULTS).then_some(faults + 1);
-    if FAULTS[index].try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
-        return false;
-    }
     MAPPINGS[index].fetch_or(EDITED, Ordering::Relaxed);
     let start = std::ptr::without_provenance_mut::<libc::c_void>((entry >> START_SHIFT) as usize * UNIT);
     let len = (last_unit(entry) as usize + 1) * UNIT;
+    let one_more = |faults| (faults < MAX_WRITE_FAULTS).then_some(faults + 1);
+    let may_repeat = || FAULTS[index].try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
+    if entry & WRITABLE != 0 {
+        let mapping = start.addr()..start.addr() + len.next_multiple_of(PAGE.load(Ordering::Relaxed));
+        // SAFETY: the thread that faulted keeps the mapping.
+        let copied = keeping_errno(|| unsafe { private_copy::copy_around(at, mapping) });
+        return copied.is_ok_and(|is_new| is_new || may_repeat());
+    }
+    if !may_repeat() {
+        return false;
+    }
     // SAFETY: the thread that faulted keeps the mapping, and a page that is written to becomes this process's own.
     // munlock: if the process locks its memory (`mlockall`), making it writable would copy all pages at once.
     keeping_errno(|| unsafe {

@@ -10,14 +10,13 @@ use shoal_client::{LockStep, StepOptions};
 use shoal_registry::{JoinOptions, Registry};
 use shoal_rmw::tools::StepState;
 use shoal_rmw::{Context, Node, Qos, Waitable};
-use shoal_shm::segment::Access;
+use shoal_shm::segment::{Access, DEFAULT_ROOT, chosen_root};
 use shoal_test_fixtures::queues::keep_all;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 fn options_for(domain: usize) -> JoinOptions {
-    let root = std::env::var_os("SHOAL_DIR").map_or_else(|| PathBuf::from("/dev/shm"), PathBuf::from);
+    let root = chosen_root().unwrap_or_else(|| DEFAULT_ROOT.into());
     JoinOptions {
         root,
         access: Access::Owner,

@@ -10,10 +10,9 @@ use crate::place;
 use crate::problem::Problem;
 use shoal_registry::{AbandonedDomain, ContextLife, ContextView, JoinOptions, ObserveError, Observer, Registry};
 use shoal_rmw::tools::DomainLocation;
-use shoal_shm::segment::DomainDir;
+use shoal_shm::segment::{DomainDir, Orphans, is_default_root};
 use std::io::Write;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -30,11 +29,10 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let domains = if options.all { names(&found)? } else { vec![place.domain().to_owned()] };
     let mut out = std::io::stdout().lock();
     let mut clean = true;
-    for domain in domains {
-        for line in clean_domain(&found, &domain, options.dry_run)? {
-            for line in folded(&line, "", width()) {
-                writeln!(out, "{line}")?;
-            }
+    let lines = domains.iter().map(|domain| clean_domain(&found, domain, options.dry_run));
+    for lines in lines.chain(std::iter::once_with(|| Ok(remove_orphans(&found, options.dry_run)))) {
+        for line in lines?.iter().flat_map(|line| folded(line, "", width())) {
+            writeln!(out, "{line}")?;
             clean = false;
         }
     }
@@ -64,9 +62,27 @@ fn clean_domain(location: &DomainLocation, domain: &str, dry_run: bool) -> Resul
     }
 }
 
+/// Removes the System V segments whose files somebody has deleted.
+fn remove_orphans(location: &DomainLocation, dry_run: bool) -> Vec<String> {
+    let orphans = Orphans::find(Duration::ZERO);
+    if !is_default_root(&location.root) || orphans.count() == 0 {
+        return Vec::new();
+    }
+    let what = format!("{} with {}", count(orphans.count(), "System V segment"), bytes(orphans.bytes()));
+    if dry_run {
+        return vec![format!("{what} would be removed: the domain's files are gone")];
+    }
+    orphans.remove();
+    vec![format!("{what} removed: the domain's files were gone")]
+}
+
 fn remove_abandoned(abandoned: AbandonedDomain, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
-    let path = abandoned.path().to_owned();
-    let (files, size) = count_and_size(&path);
+    let path = abandoned.dir().path().to_owned();
+    let (mut files, mut size) = (0, 0);
+    abandoned.dir().for_each_size("", |_, bytes| {
+        files += 1;
+        size += bytes;
+    });
     let what = format!("domain {domain}: {} with {} and {}", path.display(), count(files, "file"), bytes(size));
     if dry_run {
         return Ok(vec![format!("{what} would be removed: no process uses it")]);
@@ -76,11 +92,6 @@ fn remove_abandoned(abandoned: AbandonedDomain, domain: &str, dry_run: bool) -> 
     } else {
         Ok(vec![format!("domain {domain}: not removed: a process has just joined it, or the folder has journals")])
     }
-}
-
-fn count_and_size(dir: &Path) -> (usize, u64) {
-    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    entries.fold((0, 0), |(n, size), entry| (n + 1, size + entry.metadata().map_or(0, |m| m.blocks() * 512)))
 }
 
 fn reap(location: &DomainLocation, observer: &Observer, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {

@@ -1,72 +1,87 @@
-//! Checks the file system that holds the messages: whether it is full, and which nodes fill it.
+//! Checks the shared memory that holds the messages: whether it is full, and which nodes fill it.
 
 use crate::diagnosis::finding::{Cause, Finding, note, ok, wrong};
 use crate::diagnosis::observe::{Domain, Host, full_name};
 use crate::format::{bytes, distinct, list};
 use shoal_client::quoted;
-use std::path::Path;
+use shoal_rmw::tools::DomainLocation;
+use shoal_shm::segment::{Capacity, Limit, Space, space};
+use std::fs::File;
 
-/// With less free space than this, a few camera images fill the file system.
+/// With less free space than this, a few camera images fill the shared memory.
 const LOW_SPACE_BYTES: u64 = 64 << 20;
 
-/// With less free space than this, the file system counts as full: `publish` may fail at any time.
+/// With less free space than this, the shared memory counts as full: `publish` may fail at any time.
 const MIN_FREE_BYTES: u64 = 64 << 10;
 
-/// The size and the free space of a file system in bytes.
-#[derive(Clone, Copy)]
-pub struct Space {
-    pub size: u64,
-    pub free: u64,
+/// The shared memory as a node would find it that runs beside this process.
+struct Memory {
+    /// What a finding calls it.
+    name: String,
+    space: Space,
+    advice: String,
 }
 
-impl Space {
-    pub fn of(stat: &nix::sys::statfs::Statfs) -> Space {
-        let block = stat.block_size().unsigned_abs();
-        Space { size: stat.blocks() * block, free: stat.blocks_available() * block }
-    }
-
-    fn is_full(self) -> bool {
-        self.free < MIN_FREE_BYTES.max(self.size / 100)
-    }
-}
-
-/// A finding if no more messages fit into the file system.
-pub fn full(root: &Path, host: &Host) -> Option<Finding> {
-    let space = Space::of(&nix::sys::statfs::statfs(root).ok()?);
-    space.is_full().then(|| {
-        let what = format!(
-            "{} is full ({} of {} free), so nodes cannot publish{}",
-            root.display(),
-            bytes(space.free),
-            bytes(space.size),
-            culprit(host, space)
+impl Memory {
+    /// The file system, and the memory for messages if that is more or less than the file system.
+    fn of(location: &DomainLocation) -> (Option<Memory>, Option<Memory>) {
+        let root = location.root.display();
+        let files = File::open(&location.root).ok().and_then(|dir| space(&dir));
+        let capacity = Capacity::of(&location.root, location.access, files);
+        let limit = capacity.limit(files);
+        let name = match limit {
+            Limit::FileSystem => None,
+            Limit::Ram => Some(format!("shared memory ({root} and System V segments, up to half of the RAM)")),
+            Limit::ControlGroup => Some("shared memory (up to half of this control group's memory limit)".to_owned()),
+        };
+        let other = name.zip(capacity.space(files));
+        let advice = format!(
+            "make it larger: mount -o remount,size=50% {} (docker run --shm-size=1g); or delete what is not needed",
+            quoted(&root)
         );
-        wrong(what, advice_to_enlarge(root)).cause(Cause::Full)
-    })
-}
+        (
+            files.map(|space| Memory { name: root.to_string(), space, advice }),
+            other.map(|(name, space)| Memory { name, space, advice: capacity.advice_for(limit) }),
+        )
+    }
 
-/// A finding on the free space. `None` if the file system is full, which `full` reports.
-pub fn room(root: &Path, space: Space) -> Option<Finding> {
-    let what = format!("{} has {} of {} free", root.display(), bytes(space.free), bytes(space.size));
-    match space.free {
-        _ if space.is_full() => None,
-        free if free < LOW_SPACE_BYTES => {
-            Some(note(format!("{what}, which a few images fill"), advice_to_enlarge(root)).cause(Cause::LittleSpace))
-        }
-        _ => Some(ok(what)),
+    fn is_full(&self) -> bool {
+        self.space.free < MIN_FREE_BYTES.max(self.space.total / 100)
     }
 }
 
-fn advice_to_enlarge(root: &Path) -> String {
-    let root = quoted(root.display());
-    format!("make it larger: mount -o remount,size=50% {root} (docker run --shm-size=1g); or delete what is not needed")
+/// A finding if no more messages fit, or no more nodes.
+pub fn full(location: &DomainLocation, host: &Host) -> Option<Finding> {
+    let (files, other) = Memory::of(location);
+    let overflows =
+        other.as_ref().zip(files.as_ref()).is_some_and(|(other, files)| other.space.free > files.space.free);
+    let Memory { name, space, advice } = other.into_iter().chain(files).find(Memory::is_full)?;
+    let what = format!(
+        "{name} is full ({} of {} free), so nodes cannot {}{}",
+        bytes(space.free),
+        bytes(space.total),
+        if overflows { "start" } else { "publish" },
+        culprit(host, space)
+    );
+    Some(wrong(what, advice).cause(Cause::Full))
+}
+
+/// A finding on the free space for messages. `None` if it is full, which `full` reports.
+pub fn room(location: &DomainLocation) -> Option<Finding> {
+    let (files, other) = Memory::of(location);
+    let Memory { name, space, advice } = other.or(files).filter(|memory| !memory.is_full())?;
+    let what = format!("{name} has {} of {} free", bytes(space.free), bytes(space.total));
+    if space.free < LOW_SPACE_BYTES {
+        return Some(note(format!("{what}, which a few images fill"), advice).cause(Cause::LittleSpace));
+    }
+    Some(ok(what))
 }
 
 /// The end of a sentence that names the nodes with the most memory, or that other programs use the space.
 fn culprit(host: &Host, space: Space) -> String {
     let contexts = host.domains.iter().flat_map(|d| d.snapshot.contexts.iter().map(move |context| (d, context)));
     let Some((domain, largest)) = contexts.max_by_key(|(_, context)| context.memory) else { return String::new() };
-    let used = space.size - space.free;
+    let used = space.total - space.free;
     let ours: u64 = host.domains.iter().map(|domain| domain.snapshot.memory).sum();
     if ours < used / 2 {
         return format!(": {} there do not belong to ROS nodes", bytes(used - ours));

@@ -2,7 +2,6 @@
 //! tests replace. Start at `process`; the other files serve only `doctor`.
 
 pub mod logind;
-pub mod memory;
 pub mod process;
 
 pub use shoal_rmw::machine::{is_in_container, root};

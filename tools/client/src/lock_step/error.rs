@@ -33,7 +33,7 @@ pub enum StepError {
     )]
     Unread(String, String, Duration),
     /// This node has lost this many messages of this topic or service, for this reason.
-    #[error("{0} has lost {1} messages of {2}: {3}; make /dev/shm larger (docker run --shm-size)")]
+    #[error("{0} has lost {1} messages of {2}: {3}; allow more shared memory (`shoal doctor -v` shows its limit)")]
     Lost(String, u64, String, &'static str),
     /// This node has died or left. The run can go on without it.
     #[error("{0} has ended during the run; if that is expected, name it with --leave-out")]

@@ -74,7 +74,7 @@ fn examine_folder(folder: &Path, topics: &[(String, bool)]) -> Finding {
         return wrong(what, "give this user a folder to write to, in the file that SHOAL_CONFIG names")
             .cause(Cause::Journal);
     };
-    let free = crate::diagnosis::space::Space::of(&stat).free;
+    let free = stat.blocks_available() * stat.block_size().unsigned_abs();
     let what = format!("the journal of {names} in {shown} has {}, and {} are free", bytes(size(folder)), bytes(free));
     if free < LOW_SPACE_BYTES && topics.iter().any(|(_, is_bounded)| !is_bounded) {
         return note(format!("{what}: when the disk is full, `publish` fails"), "set journal-bytes, or make room")

@@ -60,7 +60,7 @@ fn other_users(location: &DomainLocation) -> Vec<Finding> {
 
 fn abandoned(location: &DomainLocation, name: &str) -> Option<Finding> {
     let abandoned = AbandonedDomain::find(&location.root, location.access, name).ok()??;
-    let what = format!("domain {name}: no process uses it, but {} still exists", abandoned.path().display());
+    let what = format!("domain {name}: no process uses it, but {} still exists", abandoned.dir().path().display());
     let advice = "nothing: the next node that starts there removes it. To do it now: shoal clean --all";
     Some(note(what, advice).level(Level::Remark))
 }

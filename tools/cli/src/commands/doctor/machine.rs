@@ -1,21 +1,27 @@
 //! Checks the machine: the file system of the domains, its size, the memory limit, logind, containers.
 
 use crate::diagnosis::finding::{Finding, Level, note, ok, wrong};
-use crate::diagnosis::space::{Space, room};
+use crate::diagnosis::space::room;
 use crate::format::bytes;
-use crate::machine::{self, logind, memory};
+use crate::machine::{self, logind};
 use nix::unistd::AccessFlags;
 use shoal_client::quoted;
+use shoal_rmw::tools::DomainLocation;
+use shoal_shm::cgroup::MemoryLimit;
+use shoal_shm::segment::{Orphans, is_default_root};
 use std::path::Path;
+use std::time::Duration;
 
-pub fn examine(root: &Path) -> Vec<Finding> {
-    let mut findings = file_system(root);
+pub fn examine(location: &DomainLocation) -> Vec<Finding> {
+    let root = &location.root;
+    let mut findings = file_system(location);
     findings.extend(logind(root));
     findings.extend(container(root));
     findings
 }
 
-fn file_system(root: &Path) -> Vec<Finding> {
+fn file_system(location: &DomainLocation) -> Vec<Finding> {
+    let root = &location.root;
     let shown = root.display();
     let stat = match nix::sys::statfs::statfs(root) {
         Ok(stat) => stat,
@@ -36,9 +42,13 @@ fn file_system(root: &Path) -> Vec<Finding> {
             "set SHOAL_DIR to a directory on a tmpfs, such as /dev/shm",
         )),
     }
-    let space = Space::of(&stat);
-    findings.extend(room(root, space));
-    findings.extend(limit(root, space.size, memory::limit(&machine::root())));
+    findings.extend(room(location));
+    if is_default_root(root) {
+        findings.extend(orphans());
+    } else {
+        let size = stat.blocks() * stat.block_size().unsigned_abs();
+        findings.extend(limit(root, size, MemoryLimit::find(&machine::root()).map(|limit| limit.bytes())));
+    }
     if nix::unistd::access(root, AccessFlags::R_OK | AccessFlags::W_OK | AccessFlags::X_OK).is_err() {
         findings.push(wrong(
             format!("{shown} cannot be read and written by this user: nodes cannot start"),
@@ -57,7 +67,7 @@ fn logind(root: &Path) -> Option<Finding> {
     }
     Some(if logind::removes_files_of(&machine::root(), user.uid.as_raw(), &user.name)? {
         note(
-            "logind removes this user's files from /dev/shm at the last logout (RemoveIPC): nodes that are still running then lose contact with new ones",
+            "logind removes this user's files from /dev/shm at the last logout (RemoveIPC): new nodes then lose contact with running ones that they cannot see in /proc, such as those in containers",
             format!("if nodes have to outlast your logout: loginctl enable-linger {}; or RemoveIPC=no in /etc/systemd/logind.conf; or run the nodes as a system user", quoted(&user.name)),
         )
         .level(Level::Remark)
@@ -66,8 +76,16 @@ fn logind(root: &Path) -> Option<Finding> {
     })
 }
 
-/// Checks the memory limit. Shared memory is charged to the process that writes it, and the kernel kills a process that
-/// exceeds the limit.
+fn orphans() -> Option<Finding> {
+    let orphans = Orphans::find(Duration::ZERO);
+    (orphans.count() > 0).then(|| {
+        let what = format!("{} of System V memory belong to killed nodes whose files are gone", bytes(orphans.bytes()));
+        note(what, "remove them with `shoal clean`")
+    })
+}
+
+/// Checks the memory limit against a directory that the user has chosen. Shared memory is charged to the process that
+/// writes it, and the kernel kills a process that exceeds the limit.
 fn limit(root: &Path, size: u64, limit: Option<u64>) -> Option<Finding> {
     let limit = limit.filter(|&limit| limit <= size)?;
     let shown = root.display();

@@ -65,13 +65,13 @@ fn examine(place: &place::Options) -> Result<Vec<Finding>, Problem> {
     let found = place.location()?;
     let host = Host::measure(&found, WINDOW);
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
-    let mut findings: Vec<Finding> = full(&found.root, &host).into_iter().collect();
+    let mut findings: Vec<Finding> = full(&found, &host).into_iter().collect();
     findings.extend(domains::examine(&found, &host, place.domain()));
     let shell = Shell::from_environment();
     findings.extend(plugin::examine(&shell, is_used));
     findings.extend(plugin::daemon(&host, &shell, place.domain()));
     findings.extend(domains::examine_connections(&found, &host, place.domain()));
-    findings.extend(machine::examine(&found.root));
+    findings.extend(machine::examine(&found));
     findings.extend(config::examine_journals(configured_journals()));
     if let Some(domain) = host.own(place.domain()).filter(|domain| has_nodes(domain)) {
         // An invalid file is ignored here, because `examine_journals` has already reported it.

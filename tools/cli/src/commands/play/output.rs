@@ -67,7 +67,7 @@ fn undelivered(reader: &Undelivered) -> String {
     let amount = if *possibly_lost > 0 { "up to " } else { "" };
     let messages = count((lost + possibly_lost) as usize, "message");
     let cause = if reader.is_memory_short {
-        "shared memory is short; make /dev/shm larger (docker run --shm-size), or"
+        "shared memory is short; allow more (`shoal doctor -v` shows its limit), or"
     } else {
         "more were waiting than a queue can hold;"
     };

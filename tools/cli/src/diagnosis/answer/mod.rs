@@ -36,7 +36,7 @@ impl Answer {
     /// The answer for a topic, service or action.
     pub fn to(question: &Question<'_>, location: &DomainLocation) -> Answer {
         // `full` reports a full file system, in which no node can publish.
-        let mut findings: Vec<Finding> = full(&location.root, question.host).into_iter().collect();
+        let mut findings: Vec<Finding> = full(location, question.host).into_iter().collect();
         let Some(topic) = question.topic() else {
             findings.insert(0, unknown_name::finding(question));
             return Answer::of(findings, false).with_possible_reasons(&question.name, question, location);
@@ -82,7 +82,7 @@ impl Answer {
     ) -> Answer {
         let (host, domain) = (question.host, node.domain);
         let is_node = |other: &str| other == name;
-        let mut findings: Vec<Finding> = full(&location.root, host).into_iter().collect();
+        let mut findings: Vec<Finding> = full(location, host).into_iter().collect();
         findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         // `own` collects the findings about the node. `joined` merges those with the same cause and subject. With

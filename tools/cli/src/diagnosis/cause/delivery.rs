@@ -163,8 +163,8 @@ fn short_of_memory(pairing: &Pairing<'_>) -> Finding {
         rate(dropped)
     );
     let advice = format!(
-        "make /dev/shm larger (docker run --shm-size=1g), or let {node} take messages sooner. If it only wants the \
-         newest message, set depth=1 in its subscription"
+        "allow more shared memory (`shoal doctor -v` shows its limit), or let {node} take messages sooner. If it only \
+         wants the newest message, set depth=1 in its subscription"
     );
     wrong(what, advice).cause(Cause::Memory)
 }
@@ -203,7 +203,7 @@ fn sent_too_early(pairing: &Pairing<'_>) -> Option<Finding> {
 }
 
 const TAKE_SOONER: &str = "take them sooner";
-const ENLARGE_SHM: &str = "make /dev/shm larger (docker run --shm-size=1g), or take them sooner";
+const ENLARGE_SHM: &str = "allow more shared memory (`shoal doctor -v` shows its limit), or take them sooner";
 
 fn location_and_remedy(cause: LossCause) -> (&'static str, &'static str) {
     match cause {

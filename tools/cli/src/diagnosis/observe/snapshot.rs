@@ -4,9 +4,9 @@ use crate::machine::process::{FileId, Process};
 use shoal_bridge_core::member::{DDS_NODE, ZENOH_NODE};
 use shoal_registry::{ContextLife, ContextView, Detail, End, Kind, Observer, SlotId, SlotState, Usage};
 use shoal_rmw::tools::remote_identity;
+use shoal_shm::segment::DomainDir;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 pub struct ContextEntry {
     pub view: ContextView,
@@ -66,7 +66,7 @@ impl Snapshot {
         let slots = observer.slots();
         let views = observer.contexts();
         let path = observer.dir().path().to_owned();
-        let files = files(&path);
+        let files = files(observer.dir());
         let lives: HashMap<(u16, u64), ContextLife> = views.iter().map(|c| ((c.index, c.id), c.life)).collect();
         let owner = |d: &Detail| lives.get(&(d.ctx, d.ctx_id)).copied();
         let mut own: HashMap<(u16, u64), SlotCounts> = HashMap::new();
@@ -174,14 +174,11 @@ pub fn full_name(node: &Detail) -> String {
 }
 
 /// The size in bytes of each context's files. A file name begins with the context's ID and a dot.
-fn files(dir: &Path) -> BTreeMap<String, u64> {
+fn files(dir: &DomainDir) -> BTreeMap<String, u64> {
     let mut sizes = BTreeMap::new();
-    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let owner = name.split('.').next().unwrap_or_default().to_owned();
-        // The file may have been removed since the directory was read.
-        *sizes.entry(owner).or_insert(0) += entry.metadata().map_or(0, |m| m.blocks() * 512);
-    }
+    dir.for_each_size("", |name, bytes| {
+        *sizes.entry(name.split('.').next().unwrap_or_default().to_owned()).or_insert(0) += bytes;
+    });
     sizes
 }
 
