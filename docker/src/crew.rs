@@ -98,7 +98,7 @@ fn report_exited_nodes(nodes: &mut Vec<Child>) {
     });
 }
 
-/// Records which files are left in shared memory.
+/// Records which files and System V segments are left in shared memory.
 fn remains() {
     let mut notes = RecordWriter::new();
     let mut folders = vec![PathBuf::from("/dev/shm")];
@@ -107,6 +107,10 @@ fn remains() {
             notes.write(Event::Remains { path: path.display().to_string() });
             folders.extend(path.is_dir().then_some(path));
         }
+    }
+    // Skip the line of headings.
+    for segment in std::fs::read_to_string("/proc/sysvipc/shm").unwrap_or_default().lines().skip(1) {
+        notes.write(Event::Remains { path: format!("the System V segment {segment}") });
     }
     notes.keep();
 }

@@ -9,13 +9,14 @@ use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{Found, Graph};
 use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
-use crate::layout::{BLOCK, ContextEntry, ContextState, End, KnownSlot, Map, SlotWords, effective_uid, random_u64};
+use crate::layout::{
+    BLOCK, ContextEntry, ContextState, End, KnownSlot, MAX_CONTEXTS, Map, SlotWords, effective_uid, random_u64,
+};
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::matching::hash::TopicHash;
 use crate::matching::scope::Scope;
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
-use crate::memory::shortage::evictor_of;
 use crate::process::Process;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
@@ -26,6 +27,7 @@ use shoal_shm::doorbell::{DOORBELLS, DoorbellId, Doorbells, Parked, Parking};
 use shoal_shm::futex::Deadline;
 use shoal_shm::hazard::HazardTable;
 use shoal_shm::lock::{LockFile, has_forked_since};
+use shoal_shm::offer::EVICTOR_BITS;
 use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::timeline::{Step, Timeline};
@@ -59,7 +61,7 @@ pub struct Registry {
     pub(crate) index: u16,
     pub(crate) incarnation: u16,
     pub(crate) id: u64,
-    /// See [`Shortage::evictor`].
+    /// This context's ID as an evictor.
     pub(crate) evictor: u32,
     scope: Scope,
     /// What `fork_generation` returned when the context joined. In a forked child it returns another number.
@@ -415,6 +417,11 @@ impl Registry {
 /// The inode number of this process's PID namespace. `None` without `/proc`.
 fn pid_namespace() -> Option<u32> {
     std::fs::metadata("/proc/self/ns/pid").ok()?.ino().try_into().ok()
+}
+
+/// A context's index, and above it as many bits of its id as fit.
+pub(crate) fn evictor_of(index: u16, id: u64) -> u32 {
+    (id.wrapping_mul(MAX_CONTEXTS as u64) + u64::from(index)) as u32 % (1 << EVICTOR_BITS)
 }
 
 /// Where a new context starts to search for a free slot. That is in the last block, because the earlier ones were full

@@ -11,10 +11,14 @@ const SIZE: usize = 1 << 20;
 
 pub fn run(session: &Session, input: &Input, notes: &mut RecordWriter) -> Result<()> {
     let ty = MessageType::load("std_msgs", "String")?;
-    // Only a KEEP_ALL history never gives way.
-    let publisher = Publisher::new(session, "/glutton", ty, Profile { keep_all: true, ..Profile::latched(1) })?;
-    let mut writer = TextSender::new("/glutton", Message::new(ty)?);
-    while writer.send(SIZE, notes, |message| publisher.publish(message)) {}
+    // The only message of a history never gives way, and may take the reserve.
+    let (mut publishers, mut writer) = (Vec::new(), TextSender::new("/glutton", Message::new(ty)?));
+    loop {
+        let publisher = publishers.push_mut(Publisher::new(session, "/glutton", ty, Profile::latched(1))?);
+        if !writer.send(SIZE, notes, |message| publisher.publish(message)) {
+            break;
+        }
+    }
     while !input.has_ended() {
         session.wait(&[], &[], &[], None)?;
     }

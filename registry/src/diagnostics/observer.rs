@@ -200,7 +200,7 @@ impl Observer {
         }
         let map = Map::read_only(view).ok_or(ObserveError::Damaged { path })?;
         if !is_linked || map.header().alert.load(Ordering::Relaxed) != 0 {
-            dir.set_owners_of_removed_files(map.processes().collect());
+            dir.removed_files().set_owners(map.processes().collect());
         }
         Ok(Observer { map, lock, dir: Arc::new(dir), registry, is_linked })
     }

@@ -9,8 +9,7 @@ use crate::layout::MAX_CONTEXTS;
 use crate::layout::bitmap;
 use crate::liveness::{LivenessProbe, REAPERS_BYTE};
 use crate::matching::qos::{History, Reliability};
-use crate::registry::Registry;
-use shoal_shm::offer::EVICTOR_BITS;
+use crate::registry::{Registry, evictor_of};
 use shoal_shm::sync::Ordering;
 use std::os::unix::fs::MetadataExt;
 
@@ -64,9 +63,11 @@ impl<'a> Shortage<'a> {
         self.registry.map.context(index.into()).is_some_and(|entry| entry.control_group() == own)
     }
 
-    /// Records this process's IPC namespace in the domain. A process that cannot find it out counts as different.
+    /// Records this process's IPC namespace in the domain. A process counts as different if it cannot find that out,
+    /// or may not use System V memory.
     pub(crate) fn record_ipc_namespace(self) {
-        let own = std::fs::metadata("/proc/thread-self/ns/ipc").map_or(SEVERAL_NAMESPACES, |found| found.ino());
+        let own = std::fs::metadata("/proc/thread-self/ns/ipc").ok();
+        let own = own.filter(|_| !self.registry.dir.capacity().was_refused()).map_or(SEVERAL_NAMESPACES, |it| it.ino());
         let word = &self.registry.map.header().ipc_namespace;
         if word.compare_exchange(0, own, Ordering::Relaxed, Ordering::Relaxed).is_err_and(|first| first != own) {
             word.store(SEVERAL_NAMESPACES, Ordering::Relaxed);
@@ -129,9 +130,4 @@ impl<'a> Shortage<'a> {
             writer.key_table.store(0, Ordering::Relaxed);
         }
     }
-}
-
-/// A context's index, and above it as many bits of its id as fit.
-pub(crate) fn evictor_of(index: u16, id: u64) -> u32 {
-    (id.wrapping_mul(MAX_CONTEXTS as u64) + u64::from(index)) as u32 % (1 << EVICTOR_BITS)
 }

@@ -52,7 +52,7 @@ impl<'a> FileCheck<'a> {
         self.registry.dir.restore();
         let removal = self.find_removal();
         if removal.is_some() || is_alerted {
-            self.registry.dir.set_owners_of_removed_files(self.registry.map.processes().collect());
+            self.registry.dir.removed_files().set_owners(self.registry.map.processes().collect());
         }
         if let Some(removal) = removal {
             self.record(removal);
@@ -116,7 +116,7 @@ impl<'a> FileCheck<'a> {
         let Registry { map, dir, .. } = self.registry;
         let may_recover = map.header().alert.load(Ordering::Relaxed) != 0 || map.is_open_in_owner(owner, name);
         if may_recover {
-            dir.set_owners_of_removed_files(map.processes().collect());
+            dir.removed_files().set_owners(map.processes().collect());
         }
         may_recover
     }

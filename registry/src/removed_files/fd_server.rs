@@ -10,6 +10,7 @@
 
 use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
+use crate::removed_files::recovery::CHECK_PERIOD;
 use crate::removed_files::warnings::Removal;
 use shoal_shm::background;
 use shoal_shm::segment::{Access, ContextFile, find_open_file, receive_files, reopen, send_files};
@@ -17,10 +18,7 @@ use std::io::{self, Read};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
-/// How often a keeper checks the domain's files. It polls, because no request wakes it once its socket is removed.
-pub(super) const CHECK_PERIOD: Duration = Duration::from_secs(1);
 /// The keeper's stack is small, because `mlockall` would make all of it resident. The logger needs most of this.
 const STACK_SIZE: usize = 256 << 10;
 

@@ -8,7 +8,6 @@
 use crate::layout::Words;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN};
 use crate::removed_files::beacon;
-use crate::removed_files::fd_server::CHECK_PERIOD;
 use shoal_shm::lock::LockFile;
 use shoal_shm::procfs::{open_file_of, path_of_open_file};
 use shoal_shm::segment::{Access, ContextFile, DomainDir, Segment, await_files, send_files};
@@ -20,6 +19,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+/// How often a keeper checks the domain's files. It polls, because no request wakes it once its socket is removed.
+pub(super) const CHECK_PERIOD: Duration = Duration::from_secs(1);
 /// How long to wait for an answer of a keeper, whose process may be stopped.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the beacon of a killed process may outlast its other locks.

@@ -14,7 +14,7 @@ use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, MAX_IDLE_BYTES};
 use shoal_shm::offer::{LARGE, Route};
 use shoal_shm::ring::{HEADER, Reservation, Writer};
-use shoal_shm::segment::Space;
+use shoal_shm::segment::{Limit, Space};
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
@@ -401,7 +401,13 @@ impl RingMemory<'_> {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
-        let rule = share_rule(self.writer, self.size, self.is_awaited());
+        let is_evictable = at_risk == Some(Rank::Queued) && self.size as u64 >= LARGE && !self.facts.keeps_all;
+        let dir = registry.dir();
+        let rule = if is_evictable && dir.capacity().has_control_group() && dir.limit() == Limit::ControlGroup {
+            shares::share_in_control_group
+        } else {
+            share_rule(self.writer, self.size, self.is_awaited())
+        };
         let ceiling = &|space| ceiling(self.context, space, self.writer, self.size, more, needed);
         let ring_of = Some(self.info.slot);
         self.budget.quota.refresh(self.context, &Growth { owned, needed, rule, ceiling, at_risk, ring_of });

@@ -84,6 +84,10 @@ impl Responses {
         let registry = context.registry();
         if registry.shortage().check_ipc_namespaces() {
             self.cache.leave_system_v();
+            // Without memory for the table, such a client counts its responses as lost.
+            if self.table.as_ref().is_some_and(|table| self.cache.is_system_v(table.block())) {
+                let _ = self.grow_table(registry);
+            }
         }
         let is_gone = |ring: &ClientRing| registry.graph().slot_state(ring.client).is_none();
         let gone: Vec<_> = self.clients.iter().filter(|(_, ring)| is_gone(ring)).map(|(client, _)| *client).collect();
@@ -265,13 +269,17 @@ impl Responses {
         if let Some(index) = self.table.as_mut().and_then(ResponseTable::next_index) {
             return Ok(index);
         }
-        let Some(hot) = registry.graph().hot(self.service.index) else { return Ok(0) };
-        let mut larger = ResponseTable::create_or_grow(&mut self.cache, hot.ring(), self.table.as_ref())?;
-        let index = larger.next_index().unwrap_or(0);
+        self.grow_table(registry)?;
+        Ok(self.table.as_mut().and_then(ResponseTable::next_index).unwrap_or(0))
+    }
+
+    fn grow_table(&mut self, registry: &Registry) -> std::result::Result<(), AllocError> {
+        let Some(hot) = registry.graph().hot(self.service.index) else { return Ok(()) };
+        let larger = ResponseTable::create_or_grow(&mut self.cache, hot.ring(), self.table.as_ref())?;
         if let Some(old) = self.table.replace(larger) {
             self.cache.free_later(old.block());
         }
-        Ok(index)
+        Ok(())
     }
 
     /// The memory of all rings, which outlives the service: responses stay until they are read.

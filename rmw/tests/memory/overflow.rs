@@ -1,7 +1,7 @@
 //! With default settings, what does not fit into Docker's `/dev/shm` is in System V memory.
 
 use std::ops::RangeInclusive;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::Barrier;
 use std::time::Duration;
 
@@ -235,21 +235,50 @@ fn a_zero_copy_message_is_not_copied_and_an_edit_changes_it_for_nobody_else() {
 }
 
 #[test]
-fn a_process_that_locks_its_memory_frees_its_segments() {
+fn a_process_that_locks_its_memory_frees_segments_and_fills_no_holes() {
     in_docker(|| {
-        let (node, other) = (process(DOMAIN), process(DOMAIN));
-        let (camera, saver) = (publisher(&node, "/image", depth(20)), subscription(&other, "/image", depth(20)));
-        film(&camera, 1..=20);
-        assert_eq!(numbers(&saver).len(), 20);
         // SAFETY: takes no pointer.
-        if unsafe { libc::mlockall(libc::MCL_CURRENT) } != 0 {
+        if unsafe { libc::mlockall(libc::MCL_CURRENT | libc::MCL_FUTURE) } != 0 {
             return println!("skipped: this process may not lock its memory");
         }
+        let (node, other) = (process(DOMAIN), process(DOMAIN));
+        let (camera, saver) = (publisher(&node, "/image", depth(150)), subscription(&other, "/image", depth(150)));
+        for number in 0..150 {
+            send(&camera, vec![number; MIB]);
+        }
+        assert_eq!(numbers(&saver).len(), 150);
+        // Each segment has several blocks, and each eviction attaches the segment again.
+        let before = overflowed();
+        other.context().free_unneeded_memory(Duration::ZERO);
+        assert!(overflowed() < before / 4, "{} of {before}", overflowed());
+        send(&camera, vec![1; MIB]);
+        assert_eq!(numbers(&saver), [1]);
         drop(camera);
         until("the pages to be freed, although the reader has them attached", || {
             node.context().free_unneeded_memory(Duration::ZERO);
-            overflowed() < IMAGE
+            overflowed() < MIB
         });
+    });
+}
+
+#[test]
+fn a_key_that_is_taken_costs_only_a_segment_number() {
+    in_docker(|| {
+        let node = process(DOMAIN);
+        let map = publisher(&node, "/map", latched(1));
+        // The key as formats.md describes it.
+        let name = format!("{:016x}.0", node.context().id());
+        let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+        let key = (0xd500_0000 | (hash ^ hash >> 24) & 0x00ff_ffff).cast_signed();
+        // The first segment overflows too, because another program has taken the room.
+        std::fs::write("/dev/shm/other-program", vec![1; DOCKER_SHM * 4 / 5]).expect("it fits");
+        // SAFETY: takes no pointer.
+        let foreign = unsafe { libc::shmget(key, MIB, libc::IPC_CREAT | 0o600) };
+        send(&map, vec![1; DOCKER_SHM]);
+        assert!(!node.context().dir().has(&name));
+        assert_eq!(whole_numbers(&subscription(&process(DOMAIN), "/map", latched(1))), [1]);
+        std::fs::remove_file("/dev/shm/other-program").expect("it is ours");
+        remove_segment(foreign);
     });
 }
 
@@ -273,9 +302,8 @@ fn a_refusal_of_the_kernel_is_logged_once_and_leaves_the_file_system() {
 }
 
 /// A node as in a container that shares only the files.
-fn process_in_other_ipc_namespace(depth: u32) -> Process {
-    let mut command = through(&["unshare", "--ipc"], &child_process("overflow::stranger", DOMAIN));
-    Process::start(command.env("SHOAL_TEST_DEPTH", depth.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped()))
+fn start_in_other_ipc_namespace(role: &Command) -> Process {
+    Process::start(through(&["unshare", "--ipc"], role).stdin(Stdio::piped()).stdout(Stdio::piped()))
 }
 
 /// For each line, says what it has taken, how many messages it has lost, and what it has logged.
@@ -303,7 +331,8 @@ fn a_reader_in_another_ipc_namespace_gets_each_new_message_and_counts_the_histor
                 send(&mapper, vec![0; size]);
             }
             assert!(overflowed() > 0);
-            let mut stranger = process_in_other_ipc_namespace(count);
+            let mut role = child_process("overflow::stranger", DOMAIN);
+            let mut stranger = start_in_other_ipc_namespace(role.env("SHOAL_TEST_DEPTH", count.to_string()));
             stranger.hears("ready");
             let report = stranger.ask("take");
             let counts: Vec<u32> = report.split(' ').map_while(|word| word.parse().ok()).collect();
@@ -316,5 +345,33 @@ fn a_reader_in_another_ipc_namespace_gets_each_new_message_and_counts_the_histor
             }
             stranger.finish();
         }
+    });
+}
+
+/// Calls a service, and says the length of the response.
+#[test]
+#[ignore = "role"]
+fn caller() {
+    let client = client(&process(DOMAIN), "/s");
+    client.send(&Bytes(vec![1; 1000])).expect("there is room");
+    say("sent");
+    listen();
+    say(format!("{:?}", response(&client).map(|(body, _)| body.len())));
+}
+
+#[test]
+fn a_service_in_system_v_memory_answers_a_client_in_another_ipc_namespace() {
+    in_docker(|| {
+        let node = process(DOMAIN);
+        std::fs::write("/dev/shm/other-program", vec![1; DOCKER_SHM * 4 / 5]).expect("it fits");
+        let (service, neighbour) = (service(&node, "/s"), client(&node, "/s"));
+        neighbour.send(&Bytes(vec![1; 1000])).expect("there is room");
+        assert!(echo(&service) == 1 && overflowed() > 0);
+        let mut caller = start_in_other_ipc_namespace(&child_process("overflow::caller", DOMAIN));
+        caller.hears("sent");
+        assert_eq!(echo(&service), 1);
+        assert_eq!(caller.ask("take"), "Some(1000)");
+        caller.finish();
+        std::fs::remove_file("/dev/shm/other-program").expect("it is ours");
     });
 }

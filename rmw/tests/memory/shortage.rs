@@ -258,7 +258,7 @@ fn nothing_is_dropped(qos: Qos, most: usize) {
 
 #[test]
 fn a_keep_all_history_is_never_dropped() {
-    nothing_is_dropped(Qos { durability: shoal_rmw::Durability::TransientLocal, ..keep_all() }, 10);
+    nothing_is_dropped(Qos { durability: shoal_rmw::Durability::TransientLocal, ..keep_all() }, 7);
 }
 
 #[test]

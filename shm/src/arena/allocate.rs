@@ -5,8 +5,8 @@ use super::allocator::Arena;
 use super::block::{Block, MAX_SEGMENT};
 use super::entries::OwnEntry;
 use super::error::AllocError;
-use crate::segment::Segment;
 use crate::segment::sys::page_size;
+use crate::segment::{CreateError, Segment};
 use crate::sync::FIRST_SEGMENT;
 use std::cell::LazyCell;
 use std::sync::Arc;
@@ -117,10 +117,16 @@ impl Arena {
         let most = self.backing.total().map_or(MAX_GROWTH, |total| MAX_GROWTH.min(total / 64));
         let wanted = segment_for(needed, self.pool.reserved_bytes(), most);
         let number = u16::try_from(self.next_number).map_err(|_| AllocError::TooManySegments)?;
-        let segment = match self.backing.create(number, wanted) {
-            Err(AllocError::NoSpace { .. }) if wanted > needed => self.backing.create(number, needed)?,
-            other => other?,
+        let created = match self.backing.create(number, wanted) {
+            Err(AllocError::NoSpace { .. }) if wanted > needed => self.backing.create(number, needed),
+            other => other,
         };
+        // Another System V segment has the key that belongs to this number.
+        if let Err(AllocError::Segment(CreateError::Exists { .. })) = created {
+            self.next_number += 1;
+            return self.grow(needed);
+        }
+        let segment = created?;
         self.next_number += 1;
         self.pool.add(number, segment.len() as u64);
         self.segments.insert(number, Arc::new(segment));

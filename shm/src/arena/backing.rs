@@ -4,6 +4,7 @@ use super::error::AllocError;
 use super::ranges::Range;
 use crate::offer;
 use crate::segment::{ContextFile, DomainDir, Segment};
+use crate::sync::FIRST_SEGMENT;
 use std::sync::Arc;
 
 /// The source of an arena's segments.
@@ -51,7 +52,10 @@ impl Backing {
         match self {
             Backing::Files { dir, context } => {
                 let name = ContextFile::Segment(number).name(*context);
-                check_space(dir, &name, len)?;
+                // A node needs its first segment to start, so only the file system may refuse that one.
+                if number != 0 || len > FIRST_SEGMENT as u64 || !dir.prefers_files(len) {
+                    check_space(dir, &name, len)?;
+                }
                 if !dir.prefers_files(len)
                     && let Some(segment) = Segment::create_system_v(dir, &name, bytes)?
                 {

@@ -51,6 +51,13 @@ pub enum Limit {
     ControlGroup,
 }
 
+/// The bytes under one limit.
+struct Pool {
+    limit: Limit,
+    total: u64,
+    used: u64,
+}
+
 /// The capacity below one root directory, as one process sees it.
 ///
 /// The atomics are those of std, and only hints: a segment of either kind is correct at any time.
@@ -81,9 +88,9 @@ impl Capacity {
         let is_small = files.is_some_and(|files| files.total < ram / 2 - ram / 16);
         // The kernel also opens a segment to its creator's primary group.
         let is_private = !matches!(access, Access::Group(gid) if gid != sys::effective_gid());
-        if is_small && is_private {
+        if is_small {
             match system_v::check_support() {
-                Ok(()) => capacity.with_overflow = Some(ram / 2),
+                Ok(()) => capacity.with_overflow = is_private.then_some(ram / 2),
                 Err(error) => capacity.record_refusal(error),
             }
         }
@@ -97,42 +104,52 @@ impl Capacity {
             && Deadline::at(self.paused_until.load(Ordering::Relaxed)).passed()
     }
 
+    /// Whether the kernel or a sandbox has refused System V memory to this process.
+    pub fn was_refused(&self) -> bool {
+        self.refusal.get().is_some()
+    }
+
     /// The size of the shared memory, and how much of it is free. `files` is the space of the file system.
     pub fn space(&self, files: Option<Space>) -> Option<Space> {
-        match (self.shared_space(files), self.space_of_control_group()) {
-            (Some(shared), Some(own)) => {
-                Some(Space { free: shared.free.min(own.free), total: shared.total.min(own.total) })
-            }
-            (shared, own) => shared.or(own),
-        }
+        let spaces =
+            self.pools(files).map(|pool| Space { free: pool.total.saturating_sub(pool.used), total: pool.total });
+        spaces.reduce(|one, other| Space { free: one.free.min(other.free), total: one.total.min(other.total) })
+    }
+
+    /// By how many bytes the use exceeds a limit. Only a file system prevents that.
+    pub fn overdraft(&self, files: Option<Space>) -> u64 {
+        self.pools(files).map(|pool| pool.used.saturating_sub(pool.total)).max().unwrap_or(0)
     }
 
     /// Which limit leaves the least free space.
     pub fn limit(&self, files: Option<Space>) -> Limit {
-        let shared = self.shared_space(files).map_or(u64::MAX, |space| space.free);
-        match self.space_of_control_group() {
-            Some(own) if own.free < shared => Limit::ControlGroup,
-            _ if self.overflows() => Limit::Ram,
-            _ => Limit::FileSystem,
-        }
+        let tightest = self.pools(files).min_by_key(|pool| i128::from(pool.total) - i128::from(pool.used));
+        tightest.map_or(Limit::FileSystem, |pool| pool.limit)
     }
 
-    /// The space that this process shares with all others.
-    fn shared_space(&self, files: Option<Space>) -> Option<Space> {
-        let files = files?;
-        let Some(total) = self.with_overflow.filter(|_| self.overflows()) else { return Some(files) };
-        let Ok(overflowed) = system_v::used_bytes() else { return Some(files) };
-        let used = files.total.saturating_sub(files.free).saturating_add(overflowed);
-        Some(Space { free: total.saturating_sub(used).max(files.free), total })
+    /// The memory that this process shares with all others, and that of its control group.
+    fn pools(&self, files: Option<Space>) -> impl Iterator<Item = Pool> {
+        let overflowed = self.with_overflow.and_then(|_| system_v::used_bytes().ok());
+        let in_files = files.map(|files| files.total.saturating_sub(files.free));
+        let in_both = in_files.map(|in_files| in_files + overflowed.unwrap_or(0));
+        let shared = match self.with_overflow.filter(|_| overflowed.is_some() && self.overflows()) {
+            Some(total) => in_both.map(|used| Pool { limit: Limit::Ram, total, used }),
+            None => {
+                files.zip(in_files).map(|(files, used)| Pool { limit: Limit::FileSystem, total: files.total, used })
+            }
+        };
+        shared.into_iter().chain(self.pool_of_control_group(in_both.unwrap_or(u64::MAX)))
     }
 
-    /// Shared memory gets half of the limit. It gets less if the processes need more than the other half, but at least
-    /// an eighth, because the kernel may be able to swap them out.
-    fn space_of_control_group(&self) -> Option<Space> {
+    /// Shared memory gets half of the limit, or less to leave an eighth for growing heaps. But it gets at least an
+    /// eighth, because the kernel may be able to swap the heaps out. Of the group's shared memory, no more than `ours`
+    /// bytes can belong to a domain. The rest is elsewhere, such as in a tmpfs on `/tmp`.
+    fn pool_of_control_group(&self, ours: u64) -> Option<Pool> {
         let group = self.control_group.as_ref()?;
         let (limit, usage) = (group.bytes(), group.usage()?);
-        let total = limit.saturating_sub(usage.private).clamp(limit / 8, limit / 2);
-        Some(Space { free: total.saturating_sub(usage.shared), total })
+        let used = usage.shared.min(ours);
+        let total = (limit - limit / 8).saturating_sub(usage.private + usage.shared - used).clamp(limit / 8, limit / 2);
+        Some(Pool { limit: Limit::ControlGroup, total, used })
     }
 
     /// Whether `len` more bytes belong into the file system, and not into System V memory.
@@ -140,6 +157,11 @@ impl Capacity {
         let Some(files) = self.overflows().then(files).flatten() else { return true };
         let reserve = (files.total / 2).min(MAX_FILE_RESERVE);
         files.free >= len.saturating_add(if len <= SMALL_SEGMENT { reserve / 2 } else { reserve })
+    }
+
+    /// Whether the memory limit of a control group applies to this process.
+    pub fn has_control_group(&self) -> bool {
+        self.control_group.is_some()
     }
 
     /// Identifies the control group whose limit applies to this process. 0 without a limit.
@@ -191,6 +213,42 @@ impl Capacity {
                 "make /dev/shm larger, or run all containers in one IPC namespace (docker run --ipc)".into()
             }
             Limit::FileSystem => "make /dev/shm larger (docker run --shm-size)".into(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_support::Machine;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn room_in_the_files_does_not_raise_the_limit_of_the_ram() {
+        let capacity = Capacity { with_overflow: Some(20 * MIB), ..Capacity::default() };
+        let files = Some(Space { free: 32 * MIB, total: 64 * MIB });
+        assert_eq!(capacity.space(files).map(|space| (space.free, space.total)), Some((0, 20 * MIB)));
+        assert!(capacity.overdraft(files) >= 12 * MIB && capacity.limit(files) == Limit::Ram);
+    }
+
+    #[test]
+    fn a_control_group_gives_half_of_its_limit_or_what_its_other_memory_leaves() {
+        // The heaps and all shared memory, of which 100 MiB are in /dev/shm. Then what is free, and the size.
+        for (private, shared, expected) in
+            [(50, 10, (246, 256)), (300, 100, (48, 148)), (20, 400, (28, 128)), (500, 100, (0, 64))]
+        {
+            let statistics = format!("anon {}\nshmem {}\n", private * MIB, shared * MIB);
+            let system = Machine::with_files(&[
+                ("proc/self/cgroup", "0::/\n"),
+                ("proc/self/mountinfo", "33 30 0:28 / /sys/fs/cgroup ro - cgroup2 cgroup rw\n"),
+                ("sys/fs/cgroup/memory.max", &(512 * MIB).to_string()),
+                ("sys/fs/cgroup/memory.stat", &statistics),
+            ]);
+            let capacity = Capacity { control_group: MemoryLimit::find(system.root()), ..Capacity::default() };
+            let files = Some(Space { free: 3996 * MIB, total: 4096 * MIB });
+            assert_eq!(capacity.space(files).map(|space| (space.free / MIB, space.total / MIB)), Some(expected));
+            assert_eq!(capacity.overdraft(files), if private == 500 { 36 * MIB } else { 0 });
         }
     }
 }

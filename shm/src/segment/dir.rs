@@ -4,22 +4,22 @@
 
 mod on_disk;
 mod parent;
-mod removed;
 mod segments;
 
 use super::access::{ATTEMPTS, Access, Sharing};
 use super::capacity::Capacity;
 use super::error::{DirError, OpenError};
 use super::level::{self, enter, not_opened, verify};
-use super::sys;
-use super::system_v::MARKER_BIT;
+use super::removed::RemovedFiles;
+use super::system_v::{self, MARKER_BIT, Marker};
+use super::{socket, sys};
 use parent::Root;
-use removed::Recovery;
-pub use removed::find_open_file;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The open directory of a domain, whose owner and permissions were checked. This process opens all files through the
 /// directory's descriptor, so renaming or replacing the path later has no effect on this process.
@@ -37,7 +37,10 @@ pub struct DomainDir {
     /// Whether the directory's file system stores an owner and a mode for each file.
     has_owners: bool,
     capacity: Capacity,
-    recovery: Recovery,
+    removed_files: RemovedFiles,
+    /// While this process is a member, nobody removes the directory because the domain has ended.
+    is_member: AtomicBool,
+    has_moved: AtomicBool,
 }
 
 impl DomainDir {
@@ -102,7 +105,9 @@ impl DomainDir {
             access,
             has_owners: true,
             mount_view: MountView::current(),
-            recovery: Recovery::default(),
+            removed_files: RemovedFiles::default(),
+            is_member: AtomicBool::new(false),
+            has_moved: AtomicBool::new(false),
         }
     }
 
@@ -149,6 +154,66 @@ impl DomainDir {
     /// Whether this process has lost the permission to open the directory's files, as after a change of its user.
     pub fn is_denied(&self) -> bool {
         sys::stat_at(&self.dir, ".").is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
+    }
+
+    /// Records whether this process is a member of the domain. Only a member [restores](Self::restore) the directory.
+    pub fn set_member(&self, is_member: bool) {
+        self.is_member.store(is_member, Ordering::Relaxed);
+    }
+
+    /// A removed directory takes no new files. So this creates the directory again, or finds that another process has,
+    /// and moves the descriptors there. Returns whether any thread has ever had to.
+    pub fn restore(&self) -> bool {
+        if self.is_member.load(Ordering::Relaxed) && self.is_removed() && self.can_follow_path() {
+            // Set the flag first: a thread that finds the new directory has to repeat what it has tried in the old one.
+            self.has_moved.store(true, Ordering::SeqCst);
+            let root = self.path.ancestors().nth(2);
+            let new = root.and_then(|root| DomainDir::open_or_create(root, self.access, &self.domain).ok());
+            // If a step fails, the directory stays removed, and the next call tries again.
+            if let Some(new) = new.filter(|new| new.path == self.path) {
+                let levels = [(&self.root, &new.root), (&self.parent, &new.parent), (&self.dir, &new.dir)];
+                let _ = levels.into_iter().try_for_each(|(old, new)| sys::redirect(old, new));
+            }
+        }
+        self.has_moved.load(Ordering::SeqCst)
+    }
+
+    /// Where this process searches for the files that it does not find in the directory.
+    pub fn removed_files(&self) -> &RemovedFiles {
+        &self.removed_files
+    }
+
+    /// Removes a file, and its System V segment if it is a marker.
+    ///
+    /// # Errors
+    /// An I/O error, for example `NotFound`.
+    pub fn unlink(&self, name: &str) -> io::Result<()> {
+        if let Some(marker) = self.marker(name) {
+            // The segment of another user or IPC namespace stays, as an orphan for a process that can remove it.
+            let _ = marker.find().and_then(system_v::Id::remove);
+            crate::crash_point!("system_v.removed");
+        }
+        sys::unlink_at(&self.dir, name, 0)
+    }
+
+    fn marker(&self, name: &str) -> Option<Marker> {
+        Marker::of_stat(name, &sys::stat_at(&self.dir, name).ok()?)
+    }
+
+    /// Creates a socket that every member of the domain can send to.
+    ///
+    /// # Errors
+    /// An I/O error, for example because `/proc` is missing or the process may not create sockets.
+    pub fn bind(&self, name: &str) -> io::Result<UnixDatagram> {
+        socket::bind(&self.dir, name)
+    }
+
+    /// Connects to a socket of [`bind`](Self::bind).
+    ///
+    /// # Errors
+    /// An I/O error, for example because the socket's process has ended.
+    pub fn connect(&self, name: &str) -> io::Result<UnixDatagram> {
+        socket::connect(&self.dir, name)
     }
 
     /// The names of the files in the directory.
@@ -253,7 +318,7 @@ impl DomainDir {
         }
     }
 
-    /// Opens a file. Recovers if the file or the directory was [removed].
+    /// Opens a file. Recovers if the file or the directory was removed.
     fn open_at(&self, name: &str, flags: libc::c_int, mode: u32) -> io::Result<File> {
         let mut opened = sys::open_at(&self.dir, name, flags, mode);
         let is_missing =
@@ -261,9 +326,11 @@ impl DomainDir {
         if is_missing(&opened) && self.restore() {
             opened = sys::open_at(&self.dir, name, flags, mode);
         }
-        match is_missing(&opened).then(|| self.find_removed(name)).flatten() {
-            Some(removed) if flags & libc::O_CREAT == 0 => sys::reopen(&removed, flags),
-            _ => opened,
+        let keepers = matches!(self.access, Access::Group(_)).then_some(&self.dir);
+        let may_recover = is_missing(&opened) && flags & libc::O_CREAT == 0;
+        match may_recover.then(|| self.removed_files.find(name, keepers)).flatten() {
+            Some(removed) => sys::reopen(&removed, flags),
+            None => opened,
         }
     }
 

@@ -5,7 +5,7 @@
 //! page, because it still counts it as a hole. So a file with holes is mapped without access (`PROT_NONE`), because the
 //! kernel does not read such a mapping. Access is allowed afterwards, and only pages with data are loaded. The mapping
 //! stays locked, so a page that is read later is locked from then on. A System V segment cannot be mapped without
-//! access, so such a process does fill its holes, until the owner uses or removes them.
+//! access. So for that one call, the process locks its future memory only on first use.
 
 use super::fault::{Guard, MAX_MAPPING_BYTES};
 use super::sys::{self, Protection};
@@ -73,6 +73,26 @@ impl Pages {
         failed && io::Error::last_os_error().raw_os_error() == Some(libc::EBUSY)
     }
 
+    /// For each page: 1 if it is in memory, and otherwise 0.
+    fn residence(&self) -> Vec<u8> {
+        let mut pages = vec![0; self.len.div_ceil(sys::page_size())];
+        // SAFETY: the whole of this mapping, and a byte for each of its pages.
+        unsafe { libc::mincore(self.start, self.len, pages.as_mut_ptr()) };
+        pages.into_iter().map(|state| state & 1).collect()
+    }
+
+    /// Loads the pages that a System V segment has.
+    fn load_resident(&self) {
+        let mut from = 0;
+        for run in self.residence().chunk_by(u8::eq) {
+            let len = (run.len() * sys::page_size()).min(self.len - from);
+            if run[0] == 1 {
+                let _ = self.advise(from, len, libc::MADV_POPULATE_READ);
+            }
+            from += len;
+        }
+    }
+
     /// Loads the pages in which the file has data. If that fails, as it does before Linux 5.14, each page is loaded
     /// when it is first read.
     fn load_data(&self, file: &File) {
@@ -80,6 +100,19 @@ impl Pages {
         while let Some(data) = sys::next_data(file, from).filter(|data| data.start < self.len) {
             let _ = self.advise(data.start, data.end.min(self.len) - data.start, libc::MADV_POPULATE_READ);
             from = data.end;
+        }
+    }
+}
+
+/// Whether this process has called `mlockall` with `MCL_FUTURE` and without `MCL_ONFAULT`. Only a trial shows that.
+fn loads_new_mappings() -> bool {
+    let (len, flags) = (sys::page_size(), libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    // SAFETY: the kernel chooses addresses that are not in use.
+    match unsafe { libc::mmap(std::ptr::null_mut(), len, libc::PROT_READ, flags, -1, 0) } {
+        libc::MAP_FAILED => false,
+        start => {
+            let trial = Pages { start, len };
+            trial.is_locked() && trial.residence() == [1]
         }
     }
 }
@@ -118,7 +151,19 @@ impl Mapping {
             return Err(io::Error::from_raw_os_error(libc::ENOMEM));
         }
         let protection = if protection == Protection::Edit { Protection::EditByHandler } else { protection };
-        Ok(Mapping::guarded(Pages { start: segment.attach(protection)?, len: segment.len }, protection))
+        let attach = || Ok::<_, io::Error>(Pages { start: segment.attach(protection)?, len: segment.len });
+        if !loads_new_mappings() {
+            return Ok(Mapping::guarded(attach()?, protection));
+        }
+        // Without MCL_CURRENT, these calls change no existing mapping.
+        // SAFETY: takes no pointer.
+        unsafe { libc::mlockall(libc::MCL_FUTURE | libc::MCL_ONFAULT) };
+        let attached = attach();
+        // SAFETY: takes no pointer.
+        unsafe { libc::mlockall(libc::MCL_FUTURE) };
+        let pages = attached?;
+        pages.load_resident();
+        Ok(Mapping::guarded(pages, protection))
     }
 
     /// Allocates the pages under a range of a writable mapping. `off` is a multiple of the page size.

@@ -56,10 +56,10 @@ impl Segment {
         Segment::create_with(dir, name, len, len, Sharing::Read)
     }
 
-    /// Like [`create`](Self::create), but in System V memory. `None` if the key is taken or the kernel refuses.
+    /// Like [`create`](Self::create), but in System V memory. `None` if the kernel refuses that.
     ///
     /// # Errors
-    /// The marker cannot be created. Then no file is left.
+    /// The key is taken, or the marker cannot be created, or the segment cannot be mapped. Then no file is left.
     pub(crate) fn create_system_v(dir: &DomainDir, name: &str, len: usize) -> Result<Option<Segment>, CreateError> {
         let path = dir.path_of(name);
         let file = dir.create_marker(name).map_err(|source| creation_failed("create", len, &path, source))?;
@@ -80,10 +80,17 @@ impl Segment {
             Err(error) => {
                 // Not `dir.unlink`: a segment with this key belongs to somebody else.
                 let _ = sys::unlink_at(dir.file(), name, 0);
-                if error.kind() != io::ErrorKind::AlreadyExists {
-                    dir.capacity().record_refusal(error);
+                match error.raw_os_error() {
+                    Some(libc::EEXIST) => Err(CreateError::Exists { path }),
+                    // A file would meet the same limits of this process.
+                    Some(libc::EAGAIN | libc::ENOMEM) => {
+                        Err(CreateError::AddressSpace { needed: len as u64, path, source: error })
+                    }
+                    _ => {
+                        dir.capacity().record_refusal(error);
+                        Ok(None)
+                    }
                 }
-                Ok(None)
             }
         }
     }

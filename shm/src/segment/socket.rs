@@ -1,7 +1,6 @@
 //! Unix sockets in a domain's directory, over which processes pass open files to each other. Only processes that may
 //! enter the directory reach such a socket, whatever network namespace they are in.
 
-use super::dir::DomainDir;
 use super::sys;
 use std::fs::File;
 use std::io;
@@ -16,32 +15,22 @@ struct Rights<const N: usize> {
     descriptors: [RawFd; N],
 }
 
-impl DomainDir {
-    /// Creates a socket that every member of the domain can send to.
-    ///
-    /// # Errors
-    /// An I/O error, for example because `/proc` is missing or the process may not create sockets.
-    pub fn bind(&self, name: &str) -> io::Result<UnixDatagram> {
-        let socket = UnixDatagram::bind(self.short_path(name))?;
-        // The socket's group may differ from the directory's, so allow all. The directory's mode keeps strangers out.
-        sys::chmod_at(self.file(), name, 0o666)?;
-        Ok(socket)
-    }
+pub(super) fn bind(dir: &File, name: &str) -> io::Result<UnixDatagram> {
+    let socket = UnixDatagram::bind(short_path(dir, name))?;
+    // The socket's group may differ from the directory's, so allow all. The directory's mode keeps strangers out.
+    sys::chmod_at(dir, name, 0o666)?;
+    Ok(socket)
+}
 
-    /// Connects to a socket of [`bind`](Self::bind).
-    ///
-    /// # Errors
-    /// An I/O error, for example because the socket's process has ended.
-    pub fn connect(&self, name: &str) -> io::Result<UnixDatagram> {
-        let socket = UnixDatagram::unbound()?;
-        socket.connect(self.short_path(name))?;
-        Ok(socket)
-    }
+pub(super) fn connect(dir: &File, name: &str) -> io::Result<UnixDatagram> {
+    let socket = UnixDatagram::unbound()?;
+    socket.connect(short_path(dir, name))?;
+    Ok(socket)
+}
 
-    /// The address of a socket has at most 107 bytes, and the directory's own path may be longer.
-    fn short_path(&self, name: &str) -> String {
-        format!("/proc/self/fd/{}/{name}", self.file().as_raw_fd())
-    }
+/// The address of a socket has at most 107 bytes, and the directory's own path may be longer.
+fn short_path(dir: &File, name: &str) -> String {
+    format!("/proc/self/fd/{}/{name}", dir.as_raw_fd())
 }
 
 /// Sends open files, without waiting.

@@ -46,6 +46,11 @@ impl Marker {
         is_marker.then(|| Marker { key: key_of(name), owner, len })
     }
 
+    /// Like [`of`](Self::of), for the result of `stat`.
+    pub(super) fn of_stat(name: &str, found: &libc::stat64) -> Option<Marker> {
+        Marker::of(name, found.st_mode, found.st_uid, found.st_size as u64)
+    }
+
     /// The marker's segment.
     ///
     /// # Errors

@@ -44,7 +44,7 @@ def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) ->
         ros.spin_for_ever()
     sender = t.fork(camera)
     t.fork(detector).expect()
-    words = ["/detector loses messages of /image", "shared memory is short", "--shm-size"]
+    words = ["/detector loses messages of /image", "shared memory is short", "allow more shared memory"]
     # Each command measures for a moment, in which the camera may get no CPU and drop nothing.
     t.note(poll(lambda: opening(run("why", "/image")), lambda said: all(word in said for word in words)))
     poll(lambda: json.loads(run("top", "--once", "--json"))["troubles"],

@@ -154,7 +154,7 @@ impl Driver {
             if self.counts.kills() < self.options.kills {
                 self.fill();
             }
-            self.set_crowded(self.counts.kills() / KILLS_PER_PHASE % 2 == 0);
+            self.set_crowded((self.counts.kills() / KILLS_PER_PHASE).is_multiple_of(2));
             std::thread::sleep(TICK);
             self.collect_statuses();
             for slot in 0..SLOTS {

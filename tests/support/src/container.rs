@@ -14,7 +14,8 @@ pub const DOCKER_SHM: usize = 64 << 20;
 pub fn in_default_container(body: impl FnOnce()) {
     privileged(|| {
         // SAFETY: takes no pointer.
-        system(unsafe { libc::unshare(libc::CLONE_NEWIPC | libc::CLONE_NEWNET) }).expect("a test that may mount may do this too");
+        system(unsafe { libc::unshare(libc::CLONE_NEWIPC | libc::CLONE_NEWNET) })
+            .expect("a test that may mount may do this too");
         mount("tmpfs", Path::new("/dev/shm"), 0, &format!("size={DOCKER_SHM}")).expect("a small file system");
         // SAFETY: the test has this process to itself, and has not started a thread.
         unsafe { std::env::remove_var("SHOAL_DIR") };

@@ -20,7 +20,7 @@ use std::time::Duration;
 use shoal_registry::{AbandonedDomain, JoinError, JoinOptions, Registry, Unread};
 use shoal_shm::background::is_real_time;
 use shoal_shm::futex::Deadline;
-use shoal_shm::segment::{CreateError, DomainDir, Orphans};
+use shoal_shm::segment::{ContextFile, CreateError, DomainDir, Orphans};
 use shoal_shm::sync::{AtomicBool, AtomicU64, Ordering, is_real_time_thread_blocked};
 
 use crate::domain::memory::closed_writers::ClosedWriters;
@@ -117,7 +117,7 @@ fn evict_in(domain: &JoinOptions, room: Room, wanted: u64, unread: Unread, unuse
     registry.sweep_now();
     let mut evictable = Evictable::find(&registry, &Peers::new(registry.dir().clone()), room, unused_for);
     evictable.evict_unneeded(wanted);
-    if unread == Unread::Evict && evictable.free_bytes().saturating_add(evictable.unread_bytes()) >= wanted {
+    if unread == Unread::Evict && room.has(registry.dir(), wanted, evictable.unread_bytes()) {
         evictable.evict_unread(wanted);
     }
     evictable.free_bytes() >= wanted
@@ -186,7 +186,7 @@ impl<'a> Reclaimer<'a> {
 
     /// Evicts until `wanted` bytes are free. Returns false if that cannot succeed.
     fn evict(&self, wanted: u64) -> bool {
-        let fits_with = |more: u64| self.free_bytes().saturating_add(more) >= wanted;
+        let fits_with = |more: u64| self.room.has(self.registry.dir(), wanted, more);
         if fits_with(0) {
             return true;
         }
@@ -209,12 +209,18 @@ impl<'a> Reclaimer<'a> {
             return true;
         }
         if !fits_with(unread.saturating_add(evictable.busy_bytes())) {
-            return self.size <= MAX_STARTUP_BLOCK_BYTES
-                && (self.evict_in_other_domains(wanted, Unread::Evict, 0) || self.registry.drop_half_of_ended());
+            return (self.is_starting() && self.evict_in_other_domains(wanted, Unread::Evict, 0))
+                || (self.size <= MAX_STARTUP_BLOCK_BYTES && self.registry.drop_half_of_ended());
         }
         // The blocks that others are reading or evicting would be enough, so wait for them.
         std::thread::sleep(RETRY_DELAY);
         true
+    }
+
+    /// Whether the room is for the registry, or for the first small segments of this context.
+    fn is_starting(&self) -> bool {
+        let owned = || self.registry.dir().bytes_of_files(&ContextFile::prefix(self.registry.context_id()));
+        self.room == Room::InFiles || self.size.saturating_add(owned()) <= MAX_STARTUP_BLOCK_BYTES
     }
 
     /// Like [`evict_in`], for all other domains. Also removes the System V segments that no domain has any more.

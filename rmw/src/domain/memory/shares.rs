@@ -119,6 +119,12 @@ pub(crate) fn share_of_calls(space: Space, owned: u64) -> u64 {
     share(space, owned).max(space.free.saturating_add(owned).saturating_sub(reserve(space)))
 }
 
+/// Like [`share`], for large samples that a reliable reader's depth asks for, under the limit of a control group. That
+/// limit leaves room for other programs already, and other nodes can evict these samples.
+pub(crate) fn share_in_control_group(space: Space, owned: u64) -> u64 {
+    share(space, owned).max(space.free.saturating_add(owned).saturating_sub(space.total / 16))
+}
+
 /// Whether less than the reserve is free.
 pub(crate) fn is_short(space: Space) -> bool {
     space.free < reserve(space)

@@ -8,7 +8,6 @@ use crate::segment::sys::{self, Space};
 use crate::segment::system_v::{self, Marker};
 use std::cell::LazyCell;
 use std::collections::HashMap;
-use std::io;
 
 impl DomainDir {
     /// How much shared memory the domains of this directory's root may use.
@@ -24,6 +23,11 @@ impl DomainDir {
     /// The size and free space of the directory's file system. `None` if the file system has no limit.
     pub fn space_for_files(&self) -> Option<Space> {
         sys::space(&self.dir)
+    }
+
+    /// By how many bytes the use exceeds the size of the [`space`](Self::space).
+    pub fn overdraft(&self) -> u64 {
+        self.capacity.overdraft(self.space_for_files())
     }
 
     /// What limits the [`space`](Self::space).
@@ -46,23 +50,6 @@ impl DomainDir {
         self.marker(name).is_some()
     }
 
-    fn marker(&self, name: &str) -> Option<Marker> {
-        marker_of(name, &sys::stat_at(&self.dir, name).ok()?)
-    }
-
-    /// Removes a file, and its System V segment if it is a marker.
-    ///
-    /// # Errors
-    /// An I/O error, for example `NotFound`.
-    pub fn unlink(&self, name: &str) -> io::Result<()> {
-        if let Some(marker) = self.marker(name) {
-            // The segment of another user or IPC namespace stays, as an orphan for a process that can remove it.
-            let _ = marker.find().and_then(system_v::Id::remove);
-            crate::crash_point!("system_v.removed");
-        }
-        sys::unlink_at(&self.dir, name, 0)
-    }
-
     /// Releases the pages of each segment that `is_wanted` accepts and that may occupy more than `more_than` bytes.
     /// Unlinking alone would release them only when no process maps the segment any more.
     pub fn empty_segments(&self, more_than: u64, is_wanted: impl Fn(&str) -> bool) {
@@ -76,7 +63,7 @@ impl DomainDir {
 
     fn empty_segment(&self, name: &str, more_than: u64) -> Option<()> {
         let found = sys::stat_at(&self.dir, name).ok()?;
-        if marker_of(name, &found).is_some() {
+        if Marker::of_stat(name, &found).is_some() {
             Segment::open_to_evict(self, name)?.discard();
         } else if found.st_blocks as u64 * 512 > more_than {
             let (file, found) = self.open_segment_to_write(name)?;
@@ -95,7 +82,7 @@ impl DomainDir {
             if name.starts_with(prefix)
                 && let Ok(found) = sys::stat_at(&self.dir, name)
             {
-                let overflowed = marker_of(name, &found).and_then(|marker| by_key.get(&marker.key).copied());
+                let overflowed = Marker::of_stat(name, &found).and_then(|marker| by_key.get(&marker.key).copied());
                 visit(name, overflowed.unwrap_or(found.st_blocks as u64 * 512));
             }
         });
@@ -107,8 +94,4 @@ impl DomainDir {
         self.for_each_size(prefix, |_, size| bytes += size);
         bytes
     }
-}
-
-fn marker_of(name: &str, found: &libc::stat64) -> Option<Marker> {
-    Marker::of(name, found.st_mode, found.st_uid, found.st_size as u64)
 }

@@ -210,6 +210,10 @@ fn allow_edit(at: usize) -> bool {
         let mapping = start.addr()..start.addr() + len.next_multiple_of(PAGE.load(Ordering::Relaxed));
         // SAFETY: the thread that faulted keeps the mapping.
         let copied = keeping_errno(|| unsafe { private_copy::copy_around(at, mapping) });
+        if let Ok(true) = copied {
+            // Each thread may fault once more in this piece.
+            FAULTS[index].store(0, Ordering::Relaxed);
+        }
         return copied.is_ok_and(|is_new| is_new || may_repeat());
     }
     if !may_repeat() {

@@ -2,9 +2,10 @@
 
 use crate::peer::{Peer, Root};
 use serde_json::Value;
-use shoal_test_support::{Right, may};
+use shoal_test_support::{Right, may, mount, privileged};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 
 const SERVICE_USER: u32 = 65031;
 const ENGINEER: u32 = 65032;
@@ -23,10 +24,20 @@ fn removals(root: &Root) -> Vec<(String, String)> {
 }
 
 #[test]
-fn nodes_whose_directory_was_removed_are_reported_with_and_without_a_second_domain() {
+fn unreachable_nodes_whose_directory_was_removed_are_reported_with_and_without_a_second_domain() {
+    privileged(directory_is_removed);
+}
+
+/// As in another PID namespace.
+fn hide_open_files(peer: &Peer) {
+    mount("tmpfs", Path::new(&format!("/proc/{}/fd", peer.pid())), 0, "").expect("an empty folder");
+}
+
+fn directory_is_removed() {
     let root = Root::new();
     let talker = Peer::start(&root, "talker");
     assert_eq!(removals(&root), []);
+    hide_open_files(&talker);
     std::fs::remove_dir_all(root.domain().parent().expect("the user's directory")).expect("ours");
     let is_reported = || match &removals(&root)[..] {
         [(level, what)] => level == "wrong" && what.contains(&format!("process {} (", talker.pid())),
@@ -38,6 +49,19 @@ fn nodes_whose_directory_was_removed_are_reported_with_and_without_a_second_doma
     assert!(is_reported());
     talker.finish();
     assert_eq!(removals(&root), []);
+}
+
+#[test]
+fn nodes_whose_directory_was_removed_are_still_shown_and_joined() {
+    let root = Root::new();
+    let mut talker = Peer::start(&root, "talker");
+    talker.publish();
+    std::fs::remove_dir_all(root.domain().parent().expect("the user's directory")).expect("ours");
+    assert_eq!(root.nodes(), ["/talker"]);
+    assert_eq!(root.lines(&["clean"]), ["nothing to remove"]);
+    let _listener = Peer::start(&root, "listener");
+    assert_eq!(root.nodes(), ["/listener", "/talker"]);
+    assert!(matches!(&removals(&root)[..], [(level, _)] if level == "note"));
 }
 
 #[test]
@@ -54,7 +78,11 @@ fn a_domain_without_the_names_of_its_files_is_still_shown_and_not_cleaned() {
 }
 
 #[test]
-fn a_node_whose_messages_were_removed_is_named() {
+fn a_node_whose_messages_were_removed_is_named_if_readers_cannot_reach_them() {
+    privileged(messages_are_removed);
+}
+
+fn messages_are_removed() {
     let root = Root::new();
     let mut talker = Peer::start(&root, "talker");
     talker.publish();
@@ -63,6 +91,8 @@ fn a_node_whose_messages_were_removed_is_named() {
             std::fs::remove_file(file).expect("ours");
         }
     }
+    assert_eq!(removals(&root), []);
+    hide_open_files(&talker);
     assert!(matches!(&removals(&root)[..], [(level, what)] if level == "wrong" && what.contains("of /talker")));
 }
 

@@ -298,7 +298,9 @@ fn lost_messages_are_reported_although_no_later_message_arrives() {
     // Without the publisher's only segment, the subscription finds none of the messages.
     let files = std::fs::read_dir(root.domain()).expect("the domain").flatten().map(|entry| entry.path());
     for segment in files.filter(|path| path.extension().is_some_and(|extension| extension == "0")) {
-        std::fs::remove_file(segment).expect("the segment");
+        std::fs::remove_file(&segment).expect("the segment");
+        // A reader would find a removed file through its owner.
+        std::fs::write(segment, "").expect("an empty file");
     }
     listener.take();
     let said = why(&root, &["/x"]);

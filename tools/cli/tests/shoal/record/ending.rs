@@ -72,7 +72,7 @@ fn a_recording_whose_open_file_was_removed_fails() {
 }
 
 #[test]
-fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
+fn a_recorder_whose_domain_was_renamed_warns_goes_on_and_marks_its_bag() {
     if !shoal_test_support::has_ample_shared_memory() {
         return println!("skipped: /dev/shm has less than 1 GiB");
     }
@@ -86,12 +86,13 @@ fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
     publish(&publisher, 0..1);
     recorder.flush();
     let user = format!("shoal-{}", nix::unistd::geteuid());
-    std::fs::remove_dir_all(domain_root().join(user).join(robot.domain.to_string())).expect("the domain");
+    let domain = domain_root().join(user).join(robot.domain.to_string());
+    std::fs::rename(&domain, domain_root().join(format!("old-{}", robot.domain))).expect("the domain");
     publish(&publisher, 1..2);
     recorder.0.close_input();
     assert_eq!(recorder.0.wait().code(), Some(2));
     let errors = recorder.0.errors();
-    assert!(errors.contains("the files of this domain were removed while its nodes run"), "{errors}");
+    assert!(errors.contains("was renamed, or hidden by a mount"), "{errors}");
     assert_eq!(numbers(&files(&robot.bag())[0], "/t"), [0, 1]);
     let description = std::fs::read_to_string(robot.bag().join("metadata.yaml")).expect("a description");
     assert!(description.contains("incomplete"), "{description}");
