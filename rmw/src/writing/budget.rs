@@ -281,17 +281,22 @@ impl RingMemory<'_> {
             return Ok(());
         }
         let (dir, owned) = (self.context.dir(), self.cache.bytes());
-        match dir.space() {
-            Some(space) if self.context.excess_of_pinned(shares::limit_of_whole_history, space, owned, needed) > 0 => {
-                let advice = format!(
-                    "give this publisher a depth or a lifespan (its KEEP_ALL history has {owned} bytes, and has to leave \
-                     a quarter of the shared memory to others), or {}",
-                    dir.advice_to_enlarge()
-                );
-                Err(AllocError::no_space(more, dir.path().to_owned(), advice))
-            }
-            _ => Ok(()),
+        let excess = |space| self.context.excess_of_pinned(shares::limit_of_whole_history, space, owned, needed);
+        let fits = || dir.space().is_none_or(|space| excess(space) == 0);
+        if fits() {
+            return Ok(());
         }
+        // Killed processes may have left memory.
+        self.context.reclaimer_for(0).free_unneeded(u64::MAX);
+        if fits() {
+            return Ok(());
+        }
+        let advice = format!(
+            "give this publisher a depth or a lifespan (its KEEP_ALL history has {owned} bytes, and has to leave a \
+             quarter of the shared memory to others), or {}",
+            dir.advice_to_enlarge()
+        );
+        Err(AllocError::no_space(more, dir.path().to_owned(), advice))
     }
 
     #[inline]

@@ -158,6 +158,8 @@ fn segments_whose_files_were_removed_are_freed_by_their_owner_or_as_orphans() {
         assert_eq!(Orphans::find(Duration::ZERO).count(), 0, "they are attached");
         let late = subscription(&process(DOMAIN), "/tiles", all_tiles());
         assert_eq!(whole_numbers(&late), Vec::from_iter(1..=TILES));
+        let measured = process(DOMAIN).context().dir().bytes_of_files("");
+        assert!(measured as usize > usize::from(TILES) * MIB, "the tools count removed files too");
         drop(late);
         mapper.finish();
         assert_eq!(system_v_segments().len(), 0);

@@ -13,8 +13,8 @@ use std::time::{Duration, SystemTime};
 pub struct Orphans(Vec<Listed>);
 
 impl Orphans {
-    /// How long a node leaves an orphan alone. Its marker might be in another `/dev/shm` of this IPC namespace, where
-    /// a reader still wants the messages of an ended publisher.
+    /// How long a node leaves an orphan alone, unless memory is short. Its marker might be in another `/dev/shm` of
+    /// this IPC namespace, where a reader still wants the messages of an ended publisher.
     pub const GRACE: Duration = Duration::from_secs(60);
 
     /// Finds the orphans that have not been attached for `unused_for`.

@@ -9,12 +9,14 @@ use super::socket::{await_files, connect, send_files};
 use crate::futex::Deadline;
 use crate::procfs::{open_file_of, path_of_open_file};
 use parking_lot::Mutex;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Display;
-use std::fs::{File, read_dir};
+use std::fs::{File, Metadata, read_dir};
 use std::io::Write;
 use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// How long to wait for a keeper, whose process may be stopped.
@@ -48,6 +50,18 @@ impl RemovedFiles {
         find_open_file(pid, name).or_else(|| self.ask_keeper(keepers?, owner, name))
     }
 
+    /// The removed files with this prefix that `/proc` shows, by their names.
+    pub(super) fn list(&self, prefix: &str) -> HashMap<String, Metadata> {
+        let mut owners = self.owners.lock().clone();
+        owners.retain(|id, _| ContextFile::prefix(*id).starts_with(prefix));
+        let describe = |link: PathBuf| {
+            let name = path_of_open_file(&link)?.file_name()?.to_str()?.to_owned();
+            owners.get(&ContextFile::owner_of(&name)?)?;
+            Some((name, link.metadata().ok().filter(|found| found.nlink() == 0)?))
+        };
+        HashSet::<&u32>::from_iter(owners.values()).into_iter().flat_map(open_files).filter_map(describe).collect()
+    }
+
     fn ask_keeper(&self, dir: &File, owner: u64, name: &str) -> Option<File> {
         if self.silent.lock().get(&owner).is_some_and(|end| !end.passed()) {
             return None;
@@ -70,6 +84,10 @@ impl RemovedFiles {
 /// A descriptor for [`reopen`](super::reopen) of a context's file that a process has open. `pid` may be `self`. The
 /// name has the context's random id, so a wrong PID finds nothing.
 pub fn find_open_file(pid: impl Display, name: &str) -> Option<File> {
-    let mut links = read_dir(format!("/proc/{pid}/fd")).ok()?.flatten().map(|entry| entry.path());
-    links.find_map(|link| open_file_of(&link, &path_of_open_file(&link).filter(|path| path.ends_with(name))?))
+    open_files(pid).find_map(|link| open_file_of(&link, &path_of_open_file(&link).filter(|path| path.ends_with(name))?))
+}
+
+/// The links in `/proc` to the files that a process has open.
+fn open_files(pid: impl Display) -> impl Iterator<Item = PathBuf> {
+    read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten().map(|entry| entry.path())
 }

@@ -226,7 +226,7 @@ impl<'a> Reclaimer<'a> {
     /// Like [`evict_in`], for all other domains. Also removes the System V segments that no domain has any more.
     fn evict_in_other_domains(&self, wanted: u64, unread: Unread, unused_for: u64) -> bool {
         if self.registry.dir().capacity().overflows() {
-            Orphans::find(Orphans::GRACE).remove();
+            Orphans::find(Duration::ZERO).remove();
         }
         let mut others = domains(self.join_options).filter(|other| other.domain != self.join_options.domain);
         others.any(|other| self.free_bytes() >= wanted || evict_in(&other, self.room, wanted, unread, unused_for))

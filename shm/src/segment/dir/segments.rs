@@ -8,6 +8,7 @@ use crate::segment::sys::{self, Space};
 use crate::segment::system_v::{self, Marker};
 use std::cell::LazyCell;
 use std::collections::HashMap;
+use std::os::unix::fs::MetadataExt;
 
 impl DomainDir {
     /// How much shared memory the domains of this directory's root may use.
@@ -75,17 +76,23 @@ impl DomainDir {
     }
 
     /// Calls `visit` with the name of each file that has this prefix, and with the bytes of memory behind that name.
+    /// That includes the removed files that their owners still use.
     pub fn for_each_size(&self, prefix: &str, mut visit: impl FnMut(&str, u64)) {
         let by_key = LazyCell::new(|| HashMap::<_, _>::from_iter(system_v::list().iter().map(|it| (it.key, it.bytes))));
+        let mut measure = |name: &str, marker: Option<Marker>, blocks: u64| {
+            visit(name, marker.and_then(|marker| by_key.get(&marker.key).copied()).unwrap_or(blocks * 512));
+        };
         // A file that is removed meanwhile takes no memory.
         let _ = sys::each_name(&self.dir, &mut |name| {
             if name.starts_with(prefix)
                 && let Ok(found) = sys::stat_at(&self.dir, name)
             {
-                let overflowed = Marker::of_stat(name, &found).and_then(|marker| by_key.get(&marker.key).copied());
-                visit(name, overflowed.unwrap_or(found.st_blocks as u64 * 512));
+                measure(name, Marker::of_stat(name, &found), found.st_blocks as u64);
             }
         });
+        for (name, found) in self.removed_files.list(prefix) {
+            measure(&name, Marker::of(&name, found.mode(), found.uid(), found.len()), found.blocks());
+        }
     }
 
     /// How many bytes of memory are behind the names with this prefix, as far as they can be listed.

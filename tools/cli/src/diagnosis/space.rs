@@ -57,10 +57,10 @@ pub fn full(location: &DomainLocation, host: &Host) -> Option<Finding> {
         other.as_ref().zip(files.as_ref()).is_some_and(|(other, files)| other.space.free > files.space.free);
     let Memory { name, space, advice } = other.into_iter().chain(files).find(Memory::is_full)?;
     let what = format!(
-        "{name} is full ({} of {} free), so nodes cannot {}{}",
+        "{name} is full ({} of {} free), so {}{}",
         bytes(space.free),
         bytes(space.total),
-        if overflows { "start" } else { "publish" },
+        if overflows { "further nodes may fail to start" } else { "nodes cannot publish" },
         culprit(host, space)
     );
     Some(wrong(what, advice).cause(Cause::Full))
