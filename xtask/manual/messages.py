@@ -24,6 +24,7 @@ BUILT_ELSEWHERE: dict[tuple[str, str], list[tuple[str, str]]] = {
         ("registry/src/removed_files/warnings.rs", "fn warning"),
         ("shm/src/segment/error.rs", "const REMOVED"),
     ],
+    ("rmw/src/domain/context.rs", '"{warning}"'): [("shm/src/segment/capacity.rs", "Some(format!(")],
     ("rmw/src/domain/losses.rs", '"{}", line('): [("rmw/src/domain/losses.rs", "match cause")],
     ("rmw/src/domain/losses.rs", '"{line}"'): [
         ("rmw/src/writing/kept_samples.rs", "impl Warnings"),

@@ -263,17 +263,22 @@ impl RingMemory<'_> {
     }
 
     /// Like [`fit_into_share`](Self::fit_into_share), before the data writer allocates those bytes.
-    #[inline]
+    #[inline(always)]
     fn fit_to_allocate(&mut self, more: impl Fn(&Writer) -> u64) -> Result<(), AllocError> {
         if self.is_granted(&more) {
             return Ok(());
         }
+        self.shrink_to_allocate(more)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn shrink_to_allocate(&mut self, more: impl Fn(&Writer) -> u64) -> Result<(), AllocError> {
         self.shrink_to_share(&more);
         self.check_room_for_history(more(self.writer))
     }
 
     /// Nobody may drop a KEEP_ALL history, so it must not grow into the reserve, which all other nodes need.
-    #[inline(never)]
     fn check_room_for_history(&self, more: u64) -> Result<(), AllocError> {
         let needed = self.cache.in_use() + more;
         let grows = needed > self.cache.bytes() && needed > self.budget.share() && self.writer.kept() > 0;

@@ -19,12 +19,14 @@ fn a_history_that_may_give_way_keeps_no_node_of_any_domain_from_starting() {
         for _ in 0..2 * SIZE / 100_000 {
             send(&mapper, vec![1; 100_000]);
         }
-        let mut started = Vec::new();
         for domain in [own, domain()] {
+            // The contexts of both domains together would exceed the usual limit of open files.
+            let mut started = Vec::new();
             for number in 0..40 {
                 // Another program takes what the last start has left over.
                 let other = domain_root().join(format!("other-program-{domain}-{number}"));
-                std::fs::write(other, vec![1; free_bytes(&node).min(64 << 10)]).expect("it fits");
+                let most = if number == 0 { SIZE } else { 64 << 10 };
+                std::fs::write(other, vec![1; free_bytes(&node).min(most)]).expect("it fits");
                 let talker = publisher(&process(domain), "/t", depth(1));
                 send(&talker, [1]);
                 started.push(talker);

@@ -1,4 +1,4 @@
-//! Where an arena gets its segments: from a domain's directory, or from a heap budget that imitates a file system of a given size.
+//! Where an arena gets its segments: from a domain's directory, or from a heap budget that imitates a file system.
 
 use super::error::AllocError;
 use super::ranges::Range;

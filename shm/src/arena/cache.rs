@@ -95,6 +95,7 @@ impl Cache {
     }
 
     /// Whether a block of this cache is in System V memory.
+    #[cold]
     pub fn is_system_v(&self, block: Block) -> bool {
         self.segment(block.segment).is_some_and(|segment| segment.is_system_v())
     }

@@ -31,8 +31,8 @@ impl DataWriter {
             writer.abandon(cache, reserved);
             cache.shrink(0);
             return Err(Error::Other(format!(
-                "no room to lend {size} bytes: this publisher has lent {lent} messages already, and less than a quarter \
-                 of the shared memory is free; publish or return them, or {}",
+                "no room to lend {size} bytes: this publisher has lent {lent} messages already, and less than a \
+                 quarter of the shared memory is free; publish or return them, or {}",
                 self.context.dir().advice_to_enlarge()
             )));
         }
