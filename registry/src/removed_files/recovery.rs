@@ -3,7 +3,7 @@
 //! A removed file cannot get its name back, but the survivors still have it open. So a newcomer gets `lock` and
 //! `registry` from a survivor: from its [keeper](crate::removed_files::fd_server) in a group's domain, and otherwise
 //! through `/proc`. Survivors of a removed directory [move](DomainDir::restore) to the new one, but those of a renamed
-//! or hidden one cannot be joined. A member's *beacon* is a lock outside that directory, which shows that it exists.
+//! or hidden one cannot be joined. A member's *beacon*, a lock outside that directory, shows that survivors exist.
 
 use crate::layout::Words;
 use crate::layout::{FILE, HEADER_LEN, Header, Identity, LOCK, Map, PRESENCE, REGISTRY_LEN};

@@ -278,7 +278,7 @@ impl RingMemory<'_> {
         self.check_room_for_history(more(self.writer))
     }
 
-    /// Nobody may drop a KEEP_ALL history, so it must not grow into the reserve, which all other nodes need.
+    /// A KEEP_ALL history cannot be evicted, so it must not grow into the reserve, which all other nodes need.
     fn check_room_for_history(&self, more: u64) -> Result<(), AllocError> {
         let needed = self.cache.in_use() + more;
         let grows = needed > self.cache.bytes() && needed > self.budget.share() && self.writer.kept() > 0;

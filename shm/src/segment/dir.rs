@@ -38,8 +38,9 @@ pub struct DomainDir {
     has_owners: bool,
     capacity: Capacity,
     removed_files: RemovedFiles,
-    /// While this process is a member, nobody removes the directory because the domain has ended.
+    /// Whether this process is in the domain. If so, a removed directory does not mean that the domain has ended.
     is_member: AtomicBool,
+    /// Whether a thread has ever tried to [restore](Self::restore) the directory.
     has_moved: AtomicBool,
 }
 
@@ -162,7 +163,7 @@ impl DomainDir {
     }
 
     /// A removed directory takes no new files. So this creates the directory again, or finds that another process has,
-    /// and moves the descriptors there. Returns whether any thread has ever had to.
+    /// and moves the descriptors there. Returns whether any thread has ever found the directory removed.
     pub fn restore(&self) -> bool {
         if self.is_member.load(Ordering::Relaxed) && self.is_removed() && self.can_follow_path() {
             // Set the flag first: a thread that finds the new directory has to repeat what it has tried in the old one.

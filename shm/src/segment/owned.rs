@@ -337,7 +337,7 @@ impl Segment {
 }
 
 impl Drop for Segment {
-    /// Nobody else could find a System V segment whose marker was removed, so its creator removes it.
+    /// The reaper cannot find a System V segment whose marker was removed, so the creator removes that segment.
     fn drop(&mut self) {
         if let SegmentMemory::Mapped { file, system_v: Some(SystemV { id, creator }), .. } = &self.memory
             && *creator == Some(fork_generation())

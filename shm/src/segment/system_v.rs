@@ -5,15 +5,15 @@
 //! by their files.
 //!
 //! # Why no kill leaks a segment
-//! 1. The marker is created before the segment, and unlinked after it. Whoever removes the files of a dead context thus
-//!    finds each of its segments. A marker without a segment is like a missing file.
-//! 2. Somebody else may remove a marker, and only the creator's user may remove a segment. So a segment can also be
+//! 1. The marker is created before the segment, and unlinked after it. So the reaper finds each segment of a dead
+//!    context by its files. A marker without a segment is like a missing file.
+//! 2. A user or systemd may remove a marker, and only the creator's user may remove a segment. So a segment can also be
 //!    recognized by itself, from its key and its length. If it has no marker and no process has attached it, it is an
 //!    [orphan](super::orphans).
 //!
 //! # Why no stranger's segment is used
 //! Any user can create a segment with any key. A segment counts only if its creator owns the marker, and if it has the
-//! marker's length. Nobody can forge the creator, and only members of the domain can write to its directory.
+//! marker's length. The kernel records the creator, and only members of the domain can write to its directory.
 
 use super::sys::Protection;
 use std::io;

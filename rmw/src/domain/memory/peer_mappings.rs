@@ -198,7 +198,7 @@ impl PeerMemory<'_> {
             Ok(view) => view,
             Err(OpenError::Missing { .. }) => {
                 let name = ContextFile::Segment(segment).name(self.views.context);
-                // Nobody has removed a segment that is in another IPC namespace.
+                // If the marker exists, no file was removed: the segment may be in another IPC namespace.
                 self.is_missing.set(!self.peers.dir.is_system_v(&name));
                 if let Some(registry) = self.peers.registry.as_ref().filter(|_| self.is_missing()) {
                     registry.file_check().report_missing_segment(self.views.context, &name);
