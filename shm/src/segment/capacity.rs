@@ -117,7 +117,7 @@ impl Capacity {
     }
 
     /// By how many bytes the use exceeds a limit. Only a file system prevents that.
-    pub fn overdraft(&self, files: Option<Space>) -> u64 {
+    pub fn excess(&self, files: Option<Space>) -> u64 {
         self.pools(files).map(|pool| pool.used.saturating_sub(pool.total)).max().unwrap_or(0)
     }
 
@@ -229,7 +229,7 @@ mod tests {
         let capacity = Capacity { with_overflow: Some(20 * MIB), ..Capacity::default() };
         let files = Some(Space { free: 32 * MIB, total: 64 * MIB });
         assert_eq!(capacity.space(files).map(|space| (space.free, space.total)), Some((0, 20 * MIB)));
-        assert!(capacity.overdraft(files) >= 12 * MIB && capacity.limit(files) == Limit::Ram);
+        assert!(capacity.excess(files) >= 12 * MIB && capacity.limit(files) == Limit::Ram);
     }
 
     #[test]
@@ -248,7 +248,7 @@ mod tests {
             let capacity = Capacity { control_group: MemoryLimit::find(system.root()), ..Capacity::default() };
             let files = Some(Space { free: 3996 * MIB, total: 4096 * MIB });
             assert_eq!(capacity.space(files).map(|space| (space.free / MIB, space.total / MIB)), Some(expected));
-            assert_eq!(capacity.overdraft(files), if private == 500 { 36 * MIB } else { 0 });
+            assert_eq!(capacity.excess(files), if private == 500 { 36 * MIB } else { 0 });
         }
     }
 }

@@ -53,8 +53,8 @@ impl Room {
     /// Whether `wanted` bytes would be free after `evicted` bytes were freed.
     pub(super) fn has(self, dir: &DomainDir, wanted: u64, evicted: u64) -> bool {
         let free = self.free_bytes(dir);
-        let overdraft = if free == 0 && self == Room::Anywhere { dir.overdraft() } else { 0 };
-        free.saturating_add(evicted) >= wanted.saturating_add(overdraft)
+        let excess = if free == 0 && self == Room::Anywhere { dir.excess() } else { 0 };
+        free.saturating_add(evicted) >= wanted.saturating_add(excess)
     }
 
     pub(super) fn space(self, dir: &DomainDir) -> Option<Space> {

@@ -27,8 +27,8 @@ impl DomainDir {
     }
 
     /// By how many bytes the use exceeds the size of the [`space`](Self::space).
-    pub fn overdraft(&self) -> u64 {
-        self.capacity.overdraft(self.space_for_files())
+    pub fn excess(&self) -> u64 {
+        self.capacity.excess(self.space_for_files())
     }
 
     /// What limits the [`space`](Self::space).
