@@ -1,4 +1,4 @@
-// One process of the `node-` rows of `cargo xtask bench`. It uses only rclcpp's ordinary API and its default executor.
+// One process of the `node-` rows of `cargo xtask bench`. It uses only rclcpp's ordinary API.
 //
 // The first argument describes its nodes, as bench/src/bin/compare/rclcpp.rs writes it. The program reports that it
 // is ready, waits for a line, spins, prints its report as JSON, and ends with its input.
@@ -16,6 +16,11 @@
 #include <string>
 #include <thread>
 #include <vector>
+
+#if __has_include(<rclcpp/experimental/executors/events_executor/events_executor.hpp>)
+#include <rclcpp/experimental/executors/events_executor/events_executor.hpp>
+#define HAS_EVENTS_EXECUTOR
+#endif
 
 #include "frame.hpp"
 #include "recorder.hpp"
@@ -44,6 +49,19 @@ T read(std::istream & description)
     throw std::invalid_argument("the description of the node is incomplete");
   }
   return value;
+}
+
+std::unique_ptr<rclcpp::Executor> make_executor(const std::string & kind)
+{
+  if (kind == "single") {
+    return std::make_unique<rclcpp::executors::SingleThreadedExecutor>();
+  }
+#ifdef HAS_EVENTS_EXECUTOR
+  if (kind == "events") {
+    return std::make_unique<rclcpp::experimental::executors::EventsExecutor>();
+  }
+#endif
+  throw std::invalid_argument("this rclcpp has no executor of the kind " + kind);
 }
 
 // The nodes of this process, which share one executor. Nodes with images copy them, and nodes with frames use loans.
@@ -98,9 +116,8 @@ public:
            std::all_of(inputs_.begin(), inputs_.end(), is_written) && (!recorder_ || recorder_->is_matched());
   }
 
-  void measure(Seconds duration)
+  void measure(rclcpp::Executor & executor, Seconds duration)
   {
-    rclcpp::executors::SingleThreadedExecutor executor;
     for (const auto & node : nodes_) {
       executor.add_node(node);
     }
@@ -228,6 +245,7 @@ private:
 template <typename Message>
 void run(std::istream & description)
 {
+  const auto executor = read<std::string>(description);
   const Seconds duration(read<double>(description));
   MeasuredNodes<Message> nodes(description);
   while (!nodes.is_matched()) {
@@ -236,7 +254,7 @@ void run(std::istream & description)
   std::cout << R"("ready")" << std::endl;
   std::string line;
   if (std::getline(std::cin, line)) {
-    nodes.measure(duration);
+    nodes.measure(*make_executor(executor), duration);
     nodes.report();
     std::getline(std::cin, line);
   }

@@ -3,7 +3,6 @@
 use std::ffi::c_char;
 
 use crate::boundary::{Failure, InOut};
-use crate::names::to_c;
 use crate::sys;
 
 /// An allocator argument; `RMW_RET_INVALID_ARGUMENT` unless rcutils accepts it.
@@ -29,9 +28,8 @@ pub fn default_allocator() -> sys::rcutils_allocator_t {
 
 /// Copies a string into memory of the allocator.
 pub fn duplicate(text: &str, allocator: &sys::rcutils_allocator_t) -> Result<*mut c_char, Failure> {
-    let owned = to_c(text)?;
-    // SAFETY: a NUL-terminated string and a valid allocator.
-    let copy = unsafe { sys::rcutils_strdup(owned.as_ptr(), *allocator) };
+    // SAFETY: the function reads at most so many bytes, and appends the NUL. The allocator is valid.
+    let copy = unsafe { sys::rcutils_strndup(text.as_ptr().cast(), text.len(), *allocator) };
     if copy.is_null() {
         return Err(Failure::bad_alloc(format!("no memory for the string {text:?}")));
     }

@@ -16,6 +16,8 @@ pub type Backends = Vec<(String, String)>;
 pub struct SubscriptionNote {
     /// The back ends that the subscription accepts.
     pub backends: Backends,
+    /// Where the subscription runs.
+    pub surroundings: Surroundings,
     /// Why the subscription requests copies although it has back ends, if it does.
     pub refusal: Option<String>,
     /// The result of the last import from each publisher.
@@ -28,6 +30,25 @@ impl SubscriptionNote {
     /// The result of the last import from a publisher. `None` before the first import.
     pub fn import_from(&self, publisher: Gid) -> Option<&Result<(), String>> {
         self.imports.iter().find(|(known, _)| *known == publisher).map(|(_, result)| result)
+    }
+}
+
+/// What decides whether a process can reach the buffers of another one. A back end passes file descriptors through Unix
+/// sockets, and names a buffer by its process and the number of its device.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Surroundings {
+    /// The effective user.
+    pub user: u32,
+    /// The inodes of the IPC, mount, network, PID and user namespaces. `None` if they are not known.
+    pub namespaces: Option<Vec<u64>>,
+    /// The value of `CUDA_VISIBLE_DEVICES`, which numbers the devices.
+    pub visible_devices: Option<Vec<u8>>,
+}
+
+impl Surroundings {
+    /// Whether both are known to be the same.
+    pub fn are_shared_with(&self, other: &Surroundings) -> bool {
+        self.namespaces.is_some() && self == other
     }
 }
 

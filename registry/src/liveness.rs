@@ -17,6 +17,9 @@
 //! A user or systemd may still delete them. A group's file can then no longer be opened, but all members keep `lock`
 //! open. So every context also locks its byte in `lock`, and a probe falls back to that byte if it finds no lock in the
 //! group's file.
+//!
+//! A context also has a [life word](shoal_shm::lock::LifeThread). While that shows that the context is alive, the
+//! frequent checks test no lock. A context is reaped only if its byte is unlocked, whatever the word shows.
 
 use crate::layout::{LOCK, MAX_CONTEXTS};
 use shoal_shm::lock::LockFile;

@@ -26,15 +26,16 @@ use shoal_shm::crash_point;
 use shoal_shm::doorbell::{DOORBELLS, DoorbellId, Doorbells, Parked, Parking};
 use shoal_shm::futex::Deadline;
 use shoal_shm::hazard::HazardTable;
-use shoal_shm::lock::{LockFile, has_forked_since};
+use shoal_shm::lock::{Life, LifeThread, LockFile, has_forked_since};
 use shoal_shm::offer::EVICTOR_BITS;
+use shoal_shm::procfs;
 use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::timeline::{Step, Timeline};
 use shoal_shm::turn::TurnCell;
+use shoal_shm::unread::ReadyMask;
 use shoal_shm::wait::RegisteredDoorbells;
 use std::collections::BTreeSet;
-use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
@@ -48,6 +49,8 @@ pub struct Registry {
     /// This context's entry in the process's doorbell table, through which interruptions and guard conditions ring its
     /// doorbells. The doorbells are in `map`, so this field is declared, and therefore dropped, before `map`.
     registered: Option<RegisteredDoorbells>,
+    /// Uses a word of `map`, so it is declared, and therefore dropped, before `map`.
+    life_thread: Option<LifeThread>,
     timeline: Arc<Timeline>,
     pub(crate) map: Map,
     topic_index: TopicIndex,
@@ -94,6 +97,7 @@ impl Registry {
             hazards: HazardTable::new(&[]),
             turn_cell: None,
             registered: None,
+            life_thread: None,
             timeline: Arc::default(),
             map,
             topic_index: TopicIndex::new(),
@@ -137,6 +141,12 @@ impl Registry {
         Ok(true)
     }
 
+    /// Spares the other contexts the system calls with which they would check that this one is alive.
+    pub(crate) fn start_life_thread(&mut self) {
+        // SAFETY: it is a field declared before `map`, so it is dropped first.
+        self.life_thread = unsafe { self.map.start_life_thread(self.index.into()) };
+    }
+
     /// Makes this member an evictor without an entry, which needs no memory. It holds the life byte of a free entry,
     /// so that entry's id stays as it is, and others can tell whether this evictor is alive. False if no entry is free.
     pub(crate) fn become_evictor(&mut self) -> bool {
@@ -176,8 +186,9 @@ impl Registry {
             let incarnation = entry.word().incarnation();
             entry.set(ContextState::Claimed, incarnation);
             crash_point!("registry.join.claimed");
+            map.clear_life(index);
             entry.fill(id, std::process::id(), effective_uid(), enclave);
-            if let Some(inode) = pid_namespace() {
+            if let Some(inode) = procfs::namespace("pid").and_then(|inode| inode.try_into().ok()) {
                 entry.set_pid_namespace(inode);
             }
             entry.set_control_group(self.dir.capacity().control_group());
@@ -315,6 +326,12 @@ impl Registry {
         self.entry().and_then(|entry| entry.doorbells()).expect("the own entry is mapped since join")
     }
 
+    /// This context's ready mask.
+    #[inline]
+    pub fn ready_mask(&self) -> ReadyMask<'_> {
+        self.entry().expect("the own entry is mapped since join").ready_mask()
+    }
+
     /// The number by which [`shoal_shm::wait::wake`] finds this context's doorbells. It may be used after the context
     /// is gone.
     pub fn doorbell_index(&self) -> usize {
@@ -346,12 +363,29 @@ impl Registry {
     }
 
     /// Whether entry `ctx` still belongs to the context `ctx_id`, that context has not left, and its process is alive.
-    /// Makes one system call.
+    /// Makes a system call only if the context's life word does not show that.
     pub fn context_alive(&self, ctx: u16, ctx_id: u64) -> bool {
         if ctx == self.index {
             return ctx_id == self.id;
         }
-        self.graph().is_live_entry(ctx, ctx_id) && LivenessProbe::new(&self.dir, &self.lock).is_alive(usize::from(ctx))
+        let holds_lock = || LivenessProbe::new(&self.dir, &self.lock).is_alive(ctx.into());
+        self.graph().is_live_entry(ctx, ctx_id) && (self.map.life(ctx.into()) == Life::Alive || holds_lock())
+    }
+
+    /// Whether the life word of a context shows that it has ended, or is ending. Makes no system call.
+    pub fn context_is_ending(&self, ctx: u16) -> bool {
+        self.map.life(ctx.into()) == Life::Ended
+    }
+
+    /// Whether the life words show that a sweep would find no dead context. Makes no system call.
+    #[inline]
+    pub fn are_all_alive(&self) -> bool {
+        self.map.not_known_alive().all(|index| !self.is_swept(index))
+    }
+
+    /// Whether sweeps check a context. They skip this context, and those that were reaped.
+    pub(crate) fn is_swept(&self, index: usize) -> bool {
+        index != usize::from(self.index) && self.map.context(index).is_none_or(|entry| entry.reaped_bytes().is_none())
     }
 
     /// Whether a context is [alive](Self::context_alive), and has not been shut down.
@@ -412,11 +446,6 @@ impl Registry {
             bitmap::set_once(&self.map.header().has_orphan_hazards, usize::from(self.index));
         }
     }
-}
-
-/// The inode number of this process's PID namespace. `None` without `/proc`.
-fn pid_namespace() -> Option<u32> {
-    std::fs::metadata("/proc/self/ns/pid").ok()?.ino().try_into().ok()
 }
 
 /// A context's index, and above it as many bits of its id as fit.

@@ -3,7 +3,7 @@
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use procfs_core::FromRead;
@@ -23,6 +23,11 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
 /// process or thread has ended, or is not visible.
 pub fn parse<T: FromRead>(path: impl AsRef<Path>) -> Option<T> {
     T::from_read(read(path).ok()?.as_bytes()).ok()
+}
+
+/// The inode number of one of this process's namespaces, such as `pid`. `None` without `/proc`.
+pub fn namespace(kind: &str) -> Option<u64> {
+    Some(std::fs::metadata(format!("/proc/self/ns/{kind}")).ok()?.ino())
 }
 
 /// The processes that the `/proc` below a root directory lists: the PID and the folder of each.

@@ -2,6 +2,7 @@
 // `cargo xtask test instructions` runs this program under callgrind, and compares two sizes of the graph.
 //
 // Usage: growth PROCESSES
+#include <rmw/get_node_info_and_types.h>
 #include <rmw/get_topic_endpoint_info.h>
 #include <std_srvs/srv/empty.h>
 #include <sys/wait.h>
@@ -51,7 +52,8 @@ static void start_holder(int number, const int stay[2])
   }
   close(stay[1]);
   world_t world;
-  world_open(&world, "holder");
+  snprintf(name, sizeof name, "holder%d", number);
+  world_open(&world, name);
   for (int topic = 0; topic < TOPICS; topic++) {
     snprintf(name, sizeof name, "/process%d/topic%d", number, topic);
     publisher_on(&world, name);
@@ -131,6 +133,28 @@ static void query(const world_t * world, const rmw_client_t * client)
   CHECK(rmw_topic_endpoint_info_array_fini(&found, &heap) == RMW_RET_OK);
 }
 
+static void query_node(const world_t * world)
+{
+  rcutils_allocator_t heap = rcutils_get_default_allocator();
+  // The first query after a change of the graph builds an index.
+  for (int time = 0; time < 2; time++) {
+    rmw_names_and_types_t found = rmw_get_zero_initialized_names_and_types();
+    COUNT(
+      "list the services of a node",
+      CHECK(rmw_get_service_names_and_types_by_node(world->node, &heap, "holder0", "/", &found) == RMW_RET_OK));
+    CHECK(found.names.size == 1 && rmw_names_and_types_fini(&found) == RMW_RET_OK);
+  }
+}
+
+// This call checks for killed processes.
+static void count_slowly(const world_t * world)
+{
+  size_t count = 0;
+  usleep(PAUSE_US);
+  COUNT("count publishers after a pause", CHECK(rmw_count_publishers(world->node, PEER_TOPIC, &count) == RMW_RET_OK));
+  CHECK(count == 1);
+}
+
 int main(int count, char ** arguments)
 {
   int stay[2];
@@ -149,6 +173,8 @@ int main(int count, char ** arguments)
     meet_another_process(&world);
     send_to_itself(&world);
     query(&world, client);
+    query_node(&world);
+    count_slowly(&world);
   }
   destroy_unread_publishers(&world);
   close(stay[1]);

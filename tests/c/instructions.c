@@ -98,7 +98,8 @@ typedef struct
 // `callback` may be NULL.
 static void add_idle_items(world_t * world, entries_t * entries, rmw_event_callback_t callback)
 {
-  static rmw_event_t events[IDLE_EVENTS];
+  rmw_event_t * events = calloc(IDLE_EVENTS, sizeof *events);
+  CHECK(events != NULL);
   const rmw_event_type_t kinds[] = {RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE, RMW_EVENT_SUBSCRIPTION_INCOMPATIBLE_TYPE};
   for (int i = 0; i < IDLE_SUBSCRIPTIONS; i++) {
     rmw_subscription_t * subscription = create_subscription(world, "/idle");
@@ -265,7 +266,11 @@ static void on_message(const void * data, size_t count)
 static void listen_with_callbacks(world_t * world, subscriber_t * subscriber)
 {
   CHECK(sem_init(&subscriber->done, 0, 0) == 0);
-  add_idle_items(world, &subscriber->entries, on_idle_item);
+  // The subscriptions of a large component container.
+  int times = is_workload("600-callbacks") ? 600 / IDLE_SUBSCRIPTIONS : 1;
+  for (int time = 0; time < times; time++) {
+    add_idle_items(world, &subscriber->entries, on_idle_item);
+  }
   CHECK(rmw_subscription_set_on_new_message_callback(subscriber->subscription, on_message, subscriber) == RMW_RET_OK);
   ask_for_message();
   CHECK(sem_wait(&subscriber->done) == 0);
@@ -278,7 +283,7 @@ static void subscribe(world_t * world)
   subscriber.entries.subscriptions[0] = subscriber.subscription->data;
   subscriber.wait_set = rmw_create_wait_set(&world->context, 0);
   CHECK(subscriber.wait_set != NULL && std_msgs__msg__UInt8MultiArray__init(&subscriber.message));
-  if (is_workload("callbacks")) {
+  if (is_workload("callbacks") || is_workload("600-callbacks")) {
     listen_with_callbacks(world, &subscriber);
     return;
   }

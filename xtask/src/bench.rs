@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The RMWs that the plugin is compared with, if the prefix has them.
-const PEERS: [&str; 3] = ["librmw_fastrtps_cpp.so", "librmw_cyclonedds_cpp.so", "librmw_zenoh_cpp.so"];
+const PEERS: [&str; 4] =
+    ["librmw_fastrtps_cpp.so", "librmw_cyclonedds_cpp.so", "librmw_zenoh_cpp.so", "librmw_unix_socket_cpp.so"];
 
 /// What bench/rclcpp/node.cpp is linked with. It gets its RMW when it starts.
 const NODE_LIBRARIES: [&str; 10] = [
@@ -27,12 +28,13 @@ const NODE_LIBRARIES: [&str; 10] = [
 /// What to measure.
 #[derive(clap::Args)]
 pub struct Args {
-    /// RMW libraries to compare the plugin with (default: Fast DDS, Cyclone DDS and Zenoh, if the prefix has them)
+    /// RMW libraries to compare the plugin with (default: those of Fast DDS, Cyclone DDS, Zenoh and rmw_unix_socket_cpp
+    /// that the prefix has)
     #[arg(long)]
     rmw: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: a whole robot, a
-    /// node that forwards at each rate, waits for idle items, and rclcpp nodes except node-autoware, beside the tuned
-    /// configurations of the other RMWs)
+    /// node that forwards at each rate, waits for idle items, and rclcpp nodes except node-ring and node-autoware,
+    /// beside the tuned configurations of the other RMWs)
     #[arg(long, default_value = "")]
     only: String,
     /// Measure all rows

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// The workloads, and the most that one round of each may take on x86-64. A limit for instructions is about 1 to 5 %
 /// above the count with Rust 1.100.
-const LIMITS: [(&str, Cost); 9] = [
+const LIMITS: [(&str, Cost); 10] = [
     ("64-bytes", Cost { instructions: 3_360, atomics: 22 }),
     ("700-bytes", Cost { instructions: 4_250, atomics: 26 }),
     ("two-publishers", Cost { instructions: 3_360, atomics: 22 }),
@@ -26,7 +26,8 @@ const LIMITS: [(&str, Cost); 9] = [
     ("loan", Cost { instructions: 4_250, atomics: 40 }),
     ("idle-items", Cost { instructions: 6_250, atomics: 22 }),
     ("multi-threaded", Cost { instructions: 11_200, atomics: 39 }),
-    ("callbacks", Cost { instructions: 12_100, atomics: 57 }),
+    ("callbacks", Cost { instructions: 3_300, atomics: 40 }),
+    ("600-callbacks", Cost { instructions: 3_450, atomics: 40 }),
 ];
 
 const COUNTED_FUNCTIONS: [&str; 11] = [

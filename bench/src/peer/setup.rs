@@ -224,6 +224,11 @@ impl Setup {
     /// The namespaces cannot be created, or the daemon does not start.
     pub fn run_isolated<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> Result<T> {
         namespace::isolated(|| {
+            if self.is("rmw_unix_socket") {
+                // Its sockets are in /tmp, and its manual asks for longer queues.
+                namespace::mount(c"tmpfs", c"/tmp", 0)?;
+                std::fs::write("/proc/sys/net/unix/max_dgram_qlen", "4096").context("cannot lengthen the queues")?;
+            }
             let daemon = self.daemon.as_ref().map(|daemon| daemon.start(&self.library)).transpose()?;
             Ok(measure(daemon.as_ref().map(ChildProcess::id)))
         })?

@@ -9,14 +9,15 @@
 //! the subscriber's other GPU topics also reach the time limit, lose unread messages, and fall back to copies. A worker
 //! uses the default GPU, so nodes on a second GPU get copies unless `CUDA_VISIBLE_DEVICES` selects that GPU.
 
-use std::os::unix::fs::MetadataExt;
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
 use std::os::unix::net::UnixDatagram;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, RwLock, Weak};
 use std::thread::Builder;
 use std::time::Duration;
 
-use shoal_message::devices::{Descriptor, Process};
+use shoal_message::devices::{Descriptor, Process, Surroundings};
 use shoal_rmw::{Gid, background, procfs};
 
 use super::backend::{Backend, Endpoint, Imported};
@@ -133,8 +134,16 @@ fn import_all(backends: &[&Backend], publisher: &Endpoint, descriptors: &[Descri
 }
 
 pub fn this_process() -> Process {
-    let namespace = std::fs::metadata("/proc/self/ns/pid").ok().map(|file| file.ino());
-    Process { namespace, pid: std::process::id() }
+    Process { namespace: procfs::namespace("pid"), pid: std::process::id() }
+}
+
+pub fn own_surroundings() -> Surroundings {
+    Surroundings {
+        // SAFETY: geteuid takes no argument, and cannot fail.
+        user: unsafe { libc::geteuid() },
+        namespaces: ["ipc", "mnt", "net", "pid", "user"].into_iter().map(procfs::namespace).collect(),
+        visible_devices: std::env::var_os("CUDA_VISIBLE_DEVICES").map(OsString::into_vec),
+    }
 }
 
 /// Whether a signal or a debugger has stopped a process. False if that is unknown.

@@ -19,7 +19,7 @@ use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Attachment, Context, Gid, Holder, MessageInfo, Mutex, Subscription};
 
 use super::backend::{Backend, Endpoint, Imported, incoming};
-use super::importer::Importer;
+use super::importer::{Importer, own_surroundings};
 use crate::log;
 use crate::message::Target;
 use crate::typesupport::{MessageType, Scratch};
@@ -72,7 +72,11 @@ impl Receiver {
         let mut state = State {
             own,
             context: Arc::downgrade(context),
-            note: SubscriptionNote { backends: Backend::advertisement(&backends), ..SubscriptionNote::default() },
+            note: SubscriptionNote {
+                backends: Backend::advertisement(&backends),
+                surroundings: own_surroundings(),
+                ..SubscriptionNote::default()
+            },
             written: None,
             filter: None,
             importer: Importer::new(backends),

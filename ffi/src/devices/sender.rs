@@ -2,8 +2,9 @@
 //!
 //! Each reader gets either *descriptors*, from which it imports (maps) the buffers through their back end (ROS's plugin
 //! for that kind of device), or a *copy* of the buffers' bytes. The subscriptions' notes say what they accept. The copy
-//! is omitted only if every reader gets descriptors and has imported from this publisher before. The publisher also
-//! imports the buffers itself, which keeps their memory from being reused while the sample is unread.
+//! is omitted only if every reader gets descriptors, and an import is known to work for it. The publisher also imports
+//! the buffers itself, which keeps their memory from being reused while the sample is unread. That import is the proof
+//! for the readers in the publisher's [`Surroundings`]. Any other reader must have imported from this publisher before.
 //!
 //! A publish has these steps:
 //! 1. The publisher lists its readers. If the generation of the topic's readers has changed, it reads their notes. A
@@ -19,11 +20,13 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 
-use shoal_message::devices::{Descriptor, Manifest, Process, PublisherNote, SubscriptionNote, decode, encode};
+use shoal_message::devices::{
+    Descriptor, Manifest, Process, PublisherNote, SubscriptionNote, Surroundings, decode, encode,
+};
 use shoal_rmw::{Audience, AudienceMember, Context, Gid, Mutex, Outgoing, Publisher, read_endpoint_note};
 
 use super::backend::{Backend, DeviceField, Endpoint, Imported};
-use super::importer::{Importer, this_process};
+use super::importer::{Importer, own_surroundings, this_process};
 use super::kept::{self, Kept, Store};
 use crate::message::Typed;
 use crate::typesupport::MessageType;
@@ -83,7 +86,7 @@ struct Prepared {
     bytes: usize,
     /// The copy may be omitted as long as the audience has this generation. `None`: the copy is required.
     omit_copy_for: Option<u64>,
-    /// A subscription has not imported a buffer yet, so the copy is included as a precaution.
+    /// A subscription in other surroundings has not imported a buffer yet, so the copy is included as a precaution.
     has_untested_reader: bool,
 }
 
@@ -115,6 +118,7 @@ struct Peer {
 struct State {
     own: Endpoint,
     process: Process,
+    surroundings: Surroundings,
     context: Weak<Context>,
     importer: Importer,
     /// The generation of the audience for which `peers` was read.
@@ -131,6 +135,7 @@ impl State {
             importer: Importer::new(Backend::for_endpoint(&own, |_| true)),
             own,
             process: this_process(),
+            surroundings: own_surroundings(),
             context: Arc::downgrade(publisher.context()),
             generation: None,
             peers: HashMap::new(),
@@ -168,7 +173,9 @@ impl State {
             }
         }
         let must_copy = Self::reason_to_copy(&audience, readers.len());
-        let has_untested_reader = self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none());
+        let has_untested_reader = self.peers.values().any(|Peer { note, .. }| {
+            !note.surroundings.are_shared_with(&self.surroundings) && note.import_from(self.own.gid).is_none()
+        });
         let copy_reason = must_copy.or(has_untested_reader.then_some("a subscription has not imported a buffer yet"));
         self.write_note(publisher.context(), PublisherNote { readers: reasons, copy: copy_reason.map(str::to_owned) });
         if readers.is_empty() && must_copy.is_some() {

@@ -128,16 +128,13 @@ fn list_nodes(
     for array in [Some(names), Some(namespaces), enclaves].into_iter().flatten() {
         check_empty(array)?;
     }
-    let live_node = node.node.get()?;
-    let context = live_node.context();
-    let nodes = graph::node_names(context)?;
-    let extra = enclaves.map(|array| (array, nodes.iter().map(|node| node.enclave(context)).collect::<Vec<_>>()));
+    let nodes = graph::node_names(node.node.get()?.context())?;
     let mut columns = vec![
         (names, nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>()),
         (namespaces, nodes.iter().map(|node| node.namespace.as_str()).collect()),
     ];
-    if let Some((array, enclaves)) = &extra {
-        columns.push((*array, enclaves.iter().map(String::as_str).collect()));
+    if let Some(array) = enclaves {
+        columns.push((array, nodes.iter().map(|node| node.enclave.as_str()).collect()));
     }
     write_columns(&columns)
 }

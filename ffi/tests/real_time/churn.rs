@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::sync::Arc;
+use std::time::Duration;
 
 use shoal_rmw::{
     Client, EventKind, GuardCondition, Node, Publisher, Qos, Service, Stream, Subscription, TypeInfo, Waitable, wait,
@@ -170,4 +171,31 @@ fn a_real_time_thread_that_counts_subscriptions_does_not_clean_up_after_a_killed
         assert_eq!(files(domain), before);
     });
     until("an ordinary thread to clean up", || publisher.matched_subscriptions().is_ok() && files(domain) != before);
+}
+
+#[test]
+fn a_real_time_thread_counts_subscriptions_without_system_calls_before_and_after_a_kill() {
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "n"), "/t", depth(1));
+    let mut viewers = [(); 2].map(|()| start_child("churn::viewer", domain));
+    for viewer in &mut viewers {
+        viewer.hears("joined");
+    }
+    Calls::All.prepare();
+    Policy::fifo().during(|| {
+        // As in a control loop, the first wait asks the kernel how the thread is scheduled.
+        let guard = GuardCondition::new(publisher.context());
+        wait(publisher.context(), &[Waitable::Guard(&guard)], &mut [false], Some(Duration::ZERO)).expect("it lives");
+        let count = || {
+            let mut count = 0;
+            assert_eq!(Calls::All.first_in(|| count = publisher.matched_subscriptions().expect("it lives")), None);
+            count
+        };
+        assert_eq!(count(), 2);
+        // The cached count expires during this pause.
+        std::thread::sleep(Duration::from_millis(600));
+        assert_eq!(count(), 2);
+        viewers[0].kill();
+        until("the killed subscription to be gone", || count() == 1);
+    });
 }

@@ -52,7 +52,7 @@ pub struct Plan {
     /// its values.
     swapped: Program,
     /// The paths of the fields, for error messages.
-    names: Vec<Box<str>>,
+    names: Box<[Box<str>]>,
     fixed_size: Option<usize>,
     memory_is_cdr: bool,
     has_cdr_layout: bool,
@@ -76,7 +76,7 @@ impl Plan {
         Ok(Plan {
             native,
             swapped,
-            names,
+            names: names.into(),
             fixed_size,
             memory_is_cdr,
             has_cdr_layout,

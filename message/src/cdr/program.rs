@@ -11,7 +11,7 @@ pub(super) type FieldId = u32;
 /// The operations for one structure.
 #[derive(Debug)]
 pub(super) struct Program {
-    pub ops: Vec<Op>,
+    pub ops: Box<[Op]>,
     /// The least number of bytes that the encoded structure takes, at least 1. It limits how many elements a body can
     /// contain.
     pub min_size: usize,
@@ -127,7 +127,7 @@ impl Program {
             Op::Sequence { sequence, .. } => matches!(sequence.access, SequenceAccess::Buffer(_)),
             _ => false,
         });
-        Program { ops, min_size, has_buffers }
+        Program { ops: ops.into(), min_size, has_buffers }
     }
 
     /// The position in the body after the program, if it starts at `at` and the position is the same for every message.

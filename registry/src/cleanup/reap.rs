@@ -46,8 +46,16 @@ use std::collections::{HashMap, HashSet};
 
 /// The reaped contexts, each with the bytes of its files.
 pub(crate) fn reaped(registry: &Registry) -> Vec<(usize, u64)> {
-    let taken = bitmap::members(&registry.map.header().taken).map(usize::from);
-    taken.filter_map(|index| Some((index, registry.map.context(index)?.reaped_bytes()?))).collect()
+    let ended = registry.map.not_known_alive();
+    ended.filter_map(|index| Some((index, registry.map.context(index)?.reaped_bytes()?))).collect()
+}
+
+/// The contexts about which a sweep asks the kernel.
+#[derive(Clone, Copy)]
+pub(crate) enum Probed {
+    All,
+    /// Only those whose life words do not show that they are alive.
+    NotKnownAlive,
 }
 
 /// The one thread of a context that cleans up after dead contexts.
@@ -75,13 +83,14 @@ impl<'a> Reaper<'a> {
     }
 
     /// Finds and reaps dead contexts. At most `max_kept` of them keep their entries for unread samples.
-    pub(crate) fn find_and_reap(&self, unread: Unread, max_kept: usize) {
-        let mut probe = LivenessProbe::new(&self.registry.dir, &self.registry.lock);
+    pub(crate) fn find_and_reap(&self, probed: Probed, unread: Unread, max_kept: usize) {
+        let mut suspects: Vec<usize> = match probed {
+            Probed::All => bitmap::members(&self.graph.map.header().taken).map(usize::from).collect(),
+            Probed::NotKnownAlive => self.graph.map.not_known_alive().collect(),
+        };
         // Ask the kernel first, so that nothing of a live context is touched.
-        let is_reaped = |i: usize| self.graph.map.context(i).is_some_and(|entry| entry.reaped_bytes().is_some());
-        let is_suspect = |i: &usize| *i != usize::from(self.registry.index) && !is_reaped(*i) && !probe.is_alive(*i);
-        let suspects: Vec<usize> =
-            bitmap::members(&self.graph.map.header().taken).map(usize::from).filter(is_suspect).collect();
+        let mut probe = LivenessProbe::new(&self.registry.dir, &self.registry.lock);
+        suspects.retain(|&index| self.registry.is_swept(index) && !probe.is_alive(index));
         // Mark all dead contexts before reaping the first one (step 1).
         let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
         for i in dead {
@@ -137,6 +146,7 @@ impl<'a> Reaper<'a> {
     /// Marks a context as DEAD (step 1), after its life byte was found unlocked. Returns true if its entry is DEAD now.
     fn mark_if_dead(&self, index: usize) -> bool {
         let Some(_held) = self.try_take(index) else { return false };
+        self.graph.map.clear_life(index);
         // Since the life byte was checked, another process may have reaped the context or taken the entry.
         let entry = self.graph.map.context(index).filter(|entry| entry.word().state() != Some(ContextState::Free));
         let Some(entry) = entry else {

@@ -16,6 +16,7 @@ use crate::layout::{
 use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::FLAG_REMOTE;
 use crate::matching::qos::Qos;
+use crate::matching::scope::Scope;
 use shoal_shm::bits::bits;
 use shoal_shm::doorbell::Doorbells;
 use shoal_shm::ring;
@@ -110,9 +111,18 @@ impl<'a> Graph<'a> {
         self.map.context(usize::from(ctx))?.doorbells()
     }
 
+    /// Makes the callback thread of a reader's context check that reader. The caller has marked the reader, and wakes
+    /// the thread afterwards.
+    #[inline]
+    pub fn set_ready(self, reader: SlotId, hot: &HotCell) {
+        if let Some(entry) = self.map.context(hot.owner().0.into()) {
+            entry.ready_mask().set(reader.index);
+        }
+    }
+
     /// Whether the context table lists this context as live. Makes no system call, so a context that was just killed
     /// still counts as live.
-    pub(crate) fn is_live_entry(self, ctx: u16, ctx_id: u64) -> bool {
+    pub fn is_live_entry(self, ctx: u16, ctx_id: u64) -> bool {
         self.map
             .context(usize::from(ctx))
             .is_some_and(|e| e.word().state() == Some(ContextState::Live) && e.id() == ctx_id)
@@ -224,11 +234,37 @@ impl<'a> Graph<'a> {
         let in_graph = move |d: &Detail| {
             d.state != SlotState::Closed && live.get(usize::from(d.ctx)).is_some_and(|id| *id == Some(d.ctx_id))
         };
-        let slots = self.map.directory().flatten().enumerate();
-        let wanted = slots.filter(move |(_, cell)| {
-            Word(cell.load(Ordering::Relaxed)).kind().is_some_and(|kind| kinds.contains(&kind))
-        });
-        wanted.filter_map(move |(index, _)| self.map.detail_of(index as u32)).filter(in_graph)
+        self.cells_of(kinds).filter_map(move |(index, _)| self.map.detail_of(index)).filter(in_graph)
+    }
+
+    /// The slots of the LIVE entities among [`entries_of`](Self::entries_of) that a context with this scope sees. This
+    /// copies no names, and so is much faster.
+    pub fn live_slots(self, kinds: &[Kind], scope: Scope) -> Vec<SlotId> {
+        let live = self.live_ids();
+        let is_shown = |hot: &&HotCell| {
+            live.get(usize::from(hot.owner().0)) == Some(&Some(hot.ctx_id())) && scope.sees(hot.qos().scope())
+        };
+        let slot = |(index, cell)| {
+            let (word, _) = seqlock::read(cell, |_| self.map.hot(index).filter(is_shown))?;
+            (word.state()? == SlotState::Live).then(|| SlotId { index, incarnation: word.incarnation() })
+        };
+        self.cells_of(kinds).filter_map(slot).collect()
+    }
+
+    /// Each visible endpoint of this kind, after the slot of its node.
+    pub fn nodes_of_endpoints(self, kind: Kind) -> Vec<(SlotId, SlotId)> {
+        let pair = |(index, cell)| {
+            let (word, node) = seqlock::read(cell, |_| self.map.detail(index)?.node())?;
+            (word.kind()? == kind).then(|| (node, SlotId { index, incarnation: word.incarnation() }))
+        };
+        self.cells_of(&[kind]).filter_map(pair).collect()
+    }
+
+    /// The directory words that have one of these kinds now, with their indices.
+    fn cells_of(self, kinds: &[Kind]) -> impl Iterator<Item = (u32, &'a AtomicU64)> {
+        let has_kind =
+            |cell: &AtomicU64| Word(cell.load(Ordering::Relaxed)).kind().is_some_and(|it| kinds.contains(&it));
+        (0..).zip(self.map.directory().flatten()).filter(move |(_, cell)| has_kind(cell))
     }
 
     /// Whether the owner of an endpoint is in the graph. The cleanup after a death frees the slots of a dead context
@@ -273,6 +309,12 @@ impl<'a> Graph<'a> {
         self.words_of(s)?.qos()
     }
 
+    /// The name and the type name of a visible slot. `None` as for [`detail`](Self::detail).
+    pub fn names_of(self, s: SlotId) -> Option<(String, String)> {
+        let words = self.words_of(s)?;
+        words.name().zip(words.type_name())
+    }
+
     /// The flags with which a visible slot was registered. `None` in the same cases as [`qos_of`](Self::qos_of).
     pub fn flags_of(self, s: SlotId) -> Option<u64> {
         Some(self.words_of(s)?.flags())
@@ -285,7 +327,9 @@ impl<'a> Graph<'a> {
 
     /// Whether a visible slot has this name. `None` in the same cases as [`qos_of`](Self::qos_of).
     pub fn has_name(self, s: SlotId, name: &str) -> Option<bool> {
-        Some(self.words_of(s)?.has_name(name))
+        let (word, is_same) =
+            seqlock::read(self.map.cell(s.index)?, |_| Some(self.map.detail(s.index)?.has_name(name)))?;
+        (word.incarnation() == s.incarnation).then_some(is_same)
     }
 
     /// Whether two visible slots have the same type name. It does not allocate.

@@ -13,6 +13,7 @@ use crate::diagnostics::distribution::{distribution_of_word, own_distribution_wo
 use shoal_shm::doorbell::{DOORBELLS, Doorbells};
 use shoal_shm::sync::{AtomicU64, EXHAUSTIVE, Ordering, fence, halves};
 use shoal_shm::turn::{ReportCell, TurnCell};
+use shoal_shm::unread::{READY_WORDS, ReadyMask};
 
 /// The words for the enclave name. Loom models explore all interleavings, so they use a shorter name.
 const ENCLAVE_WORDS: usize = if EXHAUSTIVE { 3 } else { 32 };
@@ -30,6 +31,8 @@ words! {
         lock_step: LockStep,
         /// Two doorbells in each word. Any peer may ring them.
         doorbells: [AtomicU64; DOORBELLS / 2],
+        /// A [`ReadyMask`]. Any peer may set its bits.
+        ready: [AtomicU64; READY_WORDS],
         hazards: [AtomicU64; HAZARDS],
         /// The name of the enclave, padded with NUL.
         enclave: [AtomicU64; ENCLAVE_WORDS],
@@ -264,6 +267,11 @@ impl ContextEntry {
     #[inline]
     pub(crate) fn doorbells(&self) -> Option<Doorbells<'_>> {
         halves(&self.doorbells)?.try_into().ok().map(Doorbells)
+    }
+
+    #[inline]
+    pub(crate) fn ready_mask(&self) -> ReadyMask<'_> {
+        ReadyMask(&self.ready)
     }
 
     #[inline]

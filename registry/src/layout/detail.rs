@@ -10,6 +10,7 @@ use crate::graph::identity::TypeHash;
 use crate::matching::hot_qos::FLAG_LENIENT;
 use crate::matching::qos::{QOS_WORDS, Qos, from_words, to_words};
 use shoal_shm::sync::{AtomicU64, EXHAUSTIVE, Ordering};
+use std::ffi::CStr;
 
 /// Longest name, type name or namespace in bytes.
 pub(crate) const MAX_NAME: usize = 255;
@@ -59,6 +60,18 @@ pub(crate) struct DetailWords {
 }
 
 impl DetailSlot {
+    /// Whether the entity has this name. The caller must check the directory word afterwards.
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        let mut own = [0; NAME_WORDS];
+        copy_name(&mut own, &self.description.name);
+        text_of(&own) == Some(name.as_bytes())
+    }
+
+    /// The slot of the endpoint's node. The caller must check the directory word afterwards.
+    pub(crate) fn node(&self) -> Option<SlotId> {
+        SlotId::of_word(self.description.node.load(Ordering::Relaxed))
+    }
+
     /// Prepares the slot for the entity that has just claimed it.
     pub(crate) fn fill(&self, words: &DetailWords, now_ns: u64) {
         let store = |to: &[AtomicU64], values: &[u64]| {
@@ -113,11 +126,6 @@ impl DetailWords {
 
     pub(crate) fn name(&self) -> Option<String> {
         read_text(&self.name)
-    }
-
-    pub(crate) fn has_name(&self, name: &str) -> bool {
-        let bytes = self.name.iter().flat_map(|word| word.to_le_bytes());
-        bytes.take_while(|byte| *byte != 0).eq(name.bytes())
     }
 
     /// Both must come from [`copy`](DetailWords::copy), which leaves zeros after a name.
@@ -188,21 +196,15 @@ pub(super) fn write_text(out: &mut [u64], text: &str) -> bool {
 
 /// Reads a string up to its NUL. `None` when there is no NUL, or when the string is not UTF-8.
 pub(super) fn read_text(words: &[u64]) -> Option<String> {
-    let mut bytes = Vec::with_capacity(64);
-    for word in words {
-        let word = word.to_le_bytes();
-        match word.iter().position(|&b| b == 0) {
-            None => bytes.extend_from_slice(&word),
-            Some(end) => {
-                bytes.extend_from_slice(&word[..end]);
-                return String::from_utf8(bytes).ok();
-            }
-        }
-    }
-    None
+    str::from_utf8(text_of(words)?).ok().map(str::to_owned)
 }
 
-#[cfg(test)]
+/// The bytes before the first NUL. The machine is little endian, so the words have them in order.
+fn text_of(words: &[u64]) -> Option<&[u8]> {
+    Some(CStr::from_bytes_until_nul(bytemuck::cast_slice(words)).ok()?.to_bytes())
+}
+
+#[cfg(all(test, not(loom)))]
 mod tests {
     use super::*;
     use crate::graph::entity::Kind;
@@ -226,7 +228,10 @@ mod tests {
         };
         let d = pack_detail(&r).expect("fits");
         assert_eq!(d.name().as_deref(), Some("/chatter"));
-        assert_eq!(["/chatter", "/chatte", "/chatters"].map(|name| d.has_name(name)), [true, false, false]);
+        let words: Vec<_> = (0..DetailSlot::LEN).map(|_| AtomicU64::new(0)).collect();
+        let slot = DetailSlot::of(&words).expect("a whole slot");
+        slot.fill(&d, 0);
+        assert_eq!(["/chatter", "/chatte", "/chatters"].map(|name| slot.has_name(name)), [true, false, false]);
         assert_eq!(d.type_name().as_deref(), Some("std_msgs/msg/String"));
         assert_eq!((d.node(), d.type_hash()), (r.node, r.type_hash));
         assert_eq!((d.qos(), d.flags(), d.site()), (Some(r.qos), 5, u64::MAX));

@@ -36,7 +36,9 @@ words! {
 
         /// When a process of the domain last checked for dead contexts, in ms of CLOCK_MONOTONIC.
         pub(crate) last_sweep: AtomicU64,
-        _gap_after_sweep: [AtomicU64; 7],
+        /// When such a check last tested the locks of all contexts, in the same unit.
+        pub(crate) last_full_sweep: AtomicU64,
+        _gap_after_sweep: [AtomicU64; 6],
 
         /// How many contexts have gone.
         pub(crate) departures: AtomicU64,

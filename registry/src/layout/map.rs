@@ -12,16 +12,17 @@ use super::record::Record;
 use super::seqlock;
 use super::sizes::{
     BLOCK, BUCKETS, BUCKETS_AT, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY, GENERATIONS, HEADER_LEN, HOT,
-    MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH, Table, file_len,
+    LIFE_WORDS_AT, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH, Table, file_len,
 };
 use super::word::Word;
 use super::words::Words;
 use super::writer_state::WriterState;
 use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;
+use shoal_shm::lock::{Life, LifeThread};
 use shoal_shm::ring::RingDesc;
 use shoal_shm::segment::{ContextFile, CreateError, Segment, View, find_open_file, has_lost_pages};
-use shoal_shm::sync::{AtomicU64, Ordering};
+use shoal_shm::sync::{AtomicU32, AtomicU64, Ordering, halves};
 use shoal_shm::timeline::Timeline;
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::{RegisteredDoorbells, register_doorbells};
@@ -54,7 +55,7 @@ enum RegistryMemory {
 }
 
 impl Map {
-    /// Makes a new registry: reserves header, buckets, counters and the first slots.
+    /// Makes a new registry: reserves everything up to the end of the first slots.
     pub(crate) fn create(segment: Segment) -> Result<Map, CreateError> {
         segment.reserve_pages(0, file_len(0))?;
         let map = Map::with_memory(RegistryMemory::Joined(segment), file_len(0)).expect("the header was just reserved");
@@ -315,6 +316,44 @@ impl Map {
 
     pub(crate) fn counters(&self) -> &[AtomicU64] {
         self.words(COUNTERS_AT, COUNTERS)
+    }
+
+    /// The life word of each context. They are contiguous, so that checking all of them reads few cache lines.
+    #[inline]
+    fn life_words(&self) -> &[AtomicU32] {
+        // SAFETY: `with_memory` has checked everything before the first slot.
+        halves(unsafe { self.words_unchecked(LIFE_WORDS_AT, MAX_CONTEXTS / 2) }).unwrap_or(&[])
+    }
+
+    /// What the life word of a context shows.
+    #[inline]
+    pub(crate) fn life(&self, index: usize) -> Life {
+        self.life_words().get(index).map_or(Life::Unknown, Life::of)
+    }
+
+    /// Makes a life word unknown. The caller has locked the context's life byte.
+    pub(crate) fn clear_life(&self, index: usize) {
+        if let Some(word) = self.life_words().get(index) {
+            word.store(0, Ordering::Relaxed);
+        }
+    }
+
+    /// The contexts whose life words do not show that they are alive.
+    #[inline]
+    pub(crate) fn not_known_alive(&self) -> impl Iterator<Item = usize> {
+        let words = self.life_words();
+        let header = self.header();
+        let taken = bitmap::members(&header.taken[..header.contexts_high().div_ceil(64)]).map(usize::from);
+        taken.filter(|index| words.get(*index).is_none_or(|word| Life::of(word) != Life::Alive))
+    }
+
+    /// Starts the thread for the life word of one context. `None` if that is not possible.
+    ///
+    /// # Safety
+    /// The caller must drop the result before it drops this `Map`.
+    pub(crate) unsafe fn start_life_thread(&self, index: usize) -> Option<LifeThread> {
+        // SAFETY: only the lifetime changes. The thread is joined when the result is dropped, while the word is mapped.
+        LifeThread::start(unsafe { &*std::ptr::from_ref(self.life_words().get(index)?) }).ok()
     }
 
     /// Reserves slots until there are `to` of them. Several processes may do this at once, and repeating it is

@@ -1,7 +1,7 @@
 //! The layout of the registry file, and checked access to it. Only this module has raw pointers into the file.
 //!
 //! ```text
-//! header 4 KiB | buckets 2048 x 16 B | counters 1024 x 8 B | 128 blocks
+//! header 4 KiB | buckets 2048 x 16 B | counters 1024 x 8 B | life words 4096 x 4 B | 128 blocks
 //! block: directory 512 x 8 B | contexts 32 x 1 KiB | hot 512 x 64 B | details 512 x 1,280 B
 //! ```
 //! Each block holds a part of all four tables, so that a small domain has a short file.

@@ -1,8 +1,8 @@
 //! Sizes and offsets of everything in the registry file.
 //!
-//! After the header, the buckets and the counters, the file grows in blocks. A block holds a part of each table: the
-//! directory, the context entries, the hot cells and the details. [`Table::offset`] turns an index into an offset in
-//! the file.
+//! After the header, the buckets, the counters and the life words, the file grows in blocks. A block holds a part of
+//! each table: the directory, the context entries, the hot cells and the details. [`Table::offset`] turns an index into
+//! an offset in the file.
 
 /// Name of the registry file in a domain directory.
 pub(crate) const FILE: &str = "registry";
@@ -34,7 +34,8 @@ pub(crate) const DETAIL_LEN: usize = 1280;
 
 pub(crate) const BUCKETS_AT: usize = HEADER_LEN;
 pub(crate) const COUNTERS_AT: usize = BUCKETS_AT + BUCKETS * BUCKET_LEN;
-const BLOCKS_AT: usize = COUNTERS_AT + COUNTERS * 8;
+pub(crate) const LIFE_WORDS_AT: usize = COUNTERS_AT + COUNTERS * 8;
+const BLOCKS_AT: usize = LIFE_WORDS_AT + MAX_CONTEXTS * 4;
 
 /// How many slots a block has.
 pub(crate) const BLOCK: usize = 512;

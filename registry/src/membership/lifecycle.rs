@@ -1,7 +1,7 @@
 //! A context joins its domain, sweeps it for dead contexts, and leaves.
 
 use crate::cleanup::context_files::ContextFiles;
-use crate::cleanup::reap::{Reaper, reaped};
+use crate::cleanup::reap::{Probed, Reaper, reaped};
 use crate::error::JoinError;
 use crate::graph::entity::{Registration, Side};
 use crate::graph::slots::Slots;
@@ -18,11 +18,15 @@ use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::lock::fork_generation;
 use shoal_shm::segment::CreateError;
-use shoal_shm::sync::Ordering;
+use shoal_shm::sync::{AtomicU64, Ordering};
 use std::sync::Arc;
 
 /// The least time between two sweeps of a domain by any of its processes, in milliseconds.
 const SWEEP_INTERVAL_MS: u64 = 100;
+
+/// The least time between two periodic sweeps that do not trust the life words. The word of a dead context still shows
+/// life if it was damaged, or if the out-of-memory killer took the process's memory before its threads had ended.
+const FULL_SWEEP_INTERVAL_MS: u64 = 10_000;
 
 impl Registry {
     /// Joins a domain, and creates it if nobody is there.
@@ -49,6 +53,7 @@ impl Registry {
         if !entered? {
             return Err(JoinError::ContextsFull { path: registry.dir.path().to_owned(), limit: MAX_CONTEXTS });
         }
+        registry.start_life_thread();
         // Each joining context reaps dead contexts, so that they do not accumulate in a domain where no process queries
         // the graph. If this context has the last entry of a block, sweep regardless of the interval: otherwise the
         // next context might add a block, and the registry never shrinks.
@@ -185,29 +190,32 @@ impl Registry {
     /// waits for another process.
     pub fn sweep(&self) {
         let now = Deadline::now().nanos() / 1_000_000;
-        let stamp = &self.map.header().last_sweep;
-        let last = stamp.load(Ordering::Relaxed);
-        // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
-        // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
-        if now.abs_diff(last) < SWEEP_INTERVAL_MS || self.is_forked() {
+        let header = self.map.header();
+        if self.is_forked() || !renew_if_older(&header.last_sweep, now, SWEEP_INTERVAL_MS) {
             FileCheck::of(self).check_alert();
-        } else if stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+        } else if renew_if_older(&header.last_full_sweep, now, FULL_SWEEP_INTERVAL_MS) {
             self.sweep_now();
+        } else {
+            self.sweep_among(Probed::NotKnownAlive, Unread::Keep);
         }
     }
 
-    /// Like [`sweep`](Registry::sweep), but ignores the interval. A sweep takes one system call per context.
+    /// Like [`sweep`](Registry::sweep), but ignores the interval and the life words. It takes one system call per
+    /// context.
     pub fn sweep_now(&self) {
         self.sweep_with(Unread::Keep);
     }
 
     /// Like [`sweep_now`](Registry::sweep_now), with a choice of what happens to the unread samples of dead contexts.
     pub fn sweep_with(&self, unread: Unread) {
-        if self.is_forked() {
-            return;
+        if !self.is_forked() {
+            self.sweep_among(Probed::All, unread);
         }
+    }
+
+    fn sweep_among(&self, probed: Probed, unread: Unread) {
         self.shortage().check_ipc_namespaces();
-        Reaper::lock(self).find_and_reap(unread, usize::MAX);
+        Reaper::lock(self).find_and_reap(probed, unread, usize::MAX);
         // Check only after releasing our locks: the logger may wait for a thread that is leaving the domain.
         FileCheck::of(self).check_files();
     }
@@ -219,9 +227,17 @@ impl Registry {
         if before == 0 || self.is_forked() {
             return false;
         }
-        Reaper::lock(self).find_and_reap(Unread::Keep, before / 2);
+        Reaper::lock(self).find_and_reap(Probed::All, Unread::Keep, before / 2);
         reaped(self).len() < before
     }
+}
+
+/// Sets a time stamp to `now` if `interval` has passed since. Returns true to one of the threads that try that at once.
+fn renew_if_older(stamp: &AtomicU64, now: u64, interval: u64) -> bool {
+    let last = stamp.load(Ordering::Relaxed);
+    // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
+    // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
+    now.abs_diff(last) >= interval && stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok()
 }
 
 /// Whether a context got no entry, because the table or the file system is full.
@@ -305,6 +321,25 @@ mod tests {
         assert!(matches!(refused, ClaimError::Full { limit: 65536, .. }), "{refused}");
         registry.slots().withdraw(slots[7]);
         claim().expect("one is free again");
+    }
+
+    #[test]
+    fn a_dead_context_whose_life_word_shows_life_is_reaped_by_a_full_sweep() {
+        let root = TempDir::in_shared_memory();
+        let registry = Registry::join(&options(&root)).expect("an empty domain");
+        let header = registry.map.header();
+        registry.map.grow_contexts(1).expect("room");
+        registry.map.context(1).expect("reserved").set(ContextState::Live, 0);
+        bitmap::set(&header.taken, 1);
+        // SAFETY: the thread is dropped before the registry.
+        let _without_lock = unsafe { registry.map.start_life_thread(1) }.expect("a thread");
+        registry.sweep_among(Probed::NotKnownAlive, Unread::Keep);
+        assert_eq!(registry.graph().usage().contexts, 2, "the word spares the test of the lock");
+        for stamp in [&header.last_sweep, &header.last_full_sweep] {
+            stamp.store(u64::MAX / 2, Ordering::Relaxed);
+        }
+        registry.sweep();
+        assert_eq!(registry.graph().usage().contexts, 1);
     }
 
     #[test]

@@ -171,6 +171,7 @@ impl<'a> Lingering<'a> {
         self.for_each_reader(reader, word.topic(), hot, &mut |f| {
             if samples || wants_endings(f.hot) {
                 unread::mark(f.hot.pending(), bit);
+                self.graph.set_ready(f.slot, f.hot);
                 contexts.push(f.hot.owner().0);
             }
         });

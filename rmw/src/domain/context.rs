@@ -18,8 +18,9 @@ use shoal_shm::segment::{ContextFile, DomainDir, Orphans, Space};
 use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
-use crate::domain::callbacks::interface::Callbacks;
+use crate::domain::callbacks::interface::{Callbacks, recheck_all};
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
+use crate::domain::graph_cache::GraphCache;
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::losses::LossLog;
 use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
@@ -95,6 +96,7 @@ pub struct Context {
     closed_writers: Arc<ClosedWriters>,
     reclaim_state: ReclaimState,
     loss_log: LossLog,
+    graph_cache: GraphCache,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
     journal_scope: JournalScope,
@@ -158,6 +160,7 @@ impl Context {
             pinned: PinnedMemory::new(),
             closed_writers: ClosedWriters::new(registry.clone(), arena.clone()),
             loss_log: LossLog::default(),
+            graph_cache: GraphCache::default(),
             arena,
             wait_cache_revision: Revision::new(registry.context_id()),
             registry,
@@ -408,6 +411,10 @@ impl Context {
         claimed
     }
 
+    pub(crate) fn graph_cache(&self) -> &GraphCache {
+        &self.graph_cache
+    }
+
     pub(crate) fn peers(&self) -> &Arc<Peers> {
         &self.peers
     }
@@ -452,12 +459,13 @@ impl Context {
         self.wait_cache_revision.get().wrapping_add(self.registry.graph().departures())
     }
 
-    /// A wait normally skips readers without an unread mark. This sets `flag`, which makes waits poll its reader
-    /// anyway, and invalidates the wait caches. Returns whether the flag was clear.
+    /// Waits and the callback thread normally skip readers without an unread mark. This sets `flag`, which makes them
+    /// poll its reader anyway, and invalidates the wait caches. Returns whether the flag was clear.
     pub(crate) fn set_reason_to_poll(&self, flag: &AtomicBool) -> bool {
         let is_new = !flag.swap(true, Ordering::Relaxed);
         if is_new {
             self.wait_cache_revision.raise();
+            recheck_all(&self.registry);
         }
         is_new
     }

@@ -47,6 +47,7 @@ pub(crate) mod context;
 pub(crate) mod endpoint_lock;
 pub(crate) mod extensions;
 pub mod graph;
+pub(crate) mod graph_cache;
 pub(crate) mod lock_step;
 pub(crate) mod losses;
 pub(crate) mod matching;

@@ -14,7 +14,7 @@ use shoal_shm::sync::Mutex;
 use shoal_shm::unread;
 
 use crate::domain::callbacks::interface::{
-    ArrivalCount, ArrivalTotal, COUNT_LOCK_TIMEOUT, Countable, mapping_retry_time,
+    ArrivalCount, ArrivalTotal, COUNT_LOCK_TIMEOUT, Countable, ThreadCount, mapping_retry_time,
 };
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};
@@ -58,11 +58,11 @@ impl Countable for Inbox {
         self.count_arrivals_of(&mut self.reader.lock())
     }
 
-    fn count_with_send_times(&self, reported: u64, times: &mut Vec<u64>) -> u64 {
+    fn count_with_send_times(&self, reported: u64, times: &mut Vec<u64>) -> ThreadCount {
         let reader = &mut *self.reader.lock();
         let ArrivalCount { arrived, available } = self.count_arrivals_of(reader);
         reader.add_send_times(&self.context, available.min(arrived.saturating_sub(reported)), times);
-        arrived
+        ThreadCount { arrived, needs_polling: reader.is_count_incomplete || self.arrived.next_repetition().is_some() }
     }
 
     fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {

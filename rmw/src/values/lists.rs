@@ -43,12 +43,10 @@ impl<T: ?Sized> WeakList<T> {
 /// How many peers may appear after a list was allocated, before the list has to grow again.
 const MORE_PEERS: usize = 8;
 
-/// Reserves spare capacity in two lists that are used alternately. Call this after filling `list`. If `list` has grown
-/// or is new, both lists get room for [`MORE_PEERS`] more entries. `other` is emptied.
-pub(crate) fn reserve_spare<T>(list: &mut Vec<T>, other: &mut Vec<T>) {
-    other.clear();
-    if list.capacity() != other.capacity() || list.capacity() == 0 {
+/// Call this after filling a list, with the capacity that it had before. If the list has grown or is new, it gets room
+/// for [`MORE_PEERS`] more entries.
+pub(crate) fn reserve_spare<T>(list: &mut Vec<T>, earlier_capacity: usize) {
+    if list.capacity() != earlier_capacity || earlier_capacity == 0 {
         list.reserve_exact(MORE_PEERS);
-        other.reserve_exact(list.capacity());
     }
 }

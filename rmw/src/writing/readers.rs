@@ -85,6 +85,8 @@ pub(crate) struct MatchedReader {
     pub(crate) known: u64,
     /// The mappings of the reader's memory, which contains its table of acknowledgements.
     pub(crate) views: PeerViews,
+    /// The current scan has found the reader.
+    is_found: bool,
 }
 
 impl MatchedReader {
@@ -138,9 +140,6 @@ pub(crate) struct Readers {
     known_acknowledged: u64,
     /// The last sample after whose commit the data writer checked for new readers.
     checked_after: u64,
-    /// The previous list, sorted by slot, while a new list is made. At other times it is empty, and is kept only for
-    /// its capacity.
-    earlier: Vec<MatchedReader>,
     expected: ExpectedReaders,
     /// The claim of each remote reader. It is computed only once, so that a temporary shortage does not lower it.
     in_transit: Option<Claim>,
@@ -190,34 +189,51 @@ impl Readers {
 
     #[cold]
     fn refresh_slow(&mut self, registry: &Registry, info: &WriterInfo) {
-        std::mem::swap(&mut self.list, &mut self.earlier);
-        self.earlier.sort_unstable_by_key(|reader| reader.slot.index);
+        let (known, capacity) = (self.list.len(), self.list.capacity());
+        self.list.sort_unstable_by_key(|reader| reader.slot.index);
+        for reader in &mut self.list {
+            reader.is_found = false;
+        }
         let Channel { topic, match_key } = info.channel;
         registry.for_each_peer(info.readers, topic, match_key, |found| {
-            if is_matched(registry, info, &found) {
-                let reader = self.reader(registry, info, &found);
-                self.list.push(reader);
+            if !is_matched(registry, info, &found) {
+                return;
+            }
+            let at = self.list[..known].binary_search_by_key(&found.slot.index, |reader| reader.slot.index);
+            let at = at.ok().filter(|at| self.list[*at].slot == found.slot);
+            let reader = self.reader(registry, info, &found, at);
+            match at {
+                Some(at) => self.list[at] = reader,
+                None => self.list.push(reader),
             }
         });
+        self.expect_successors(registry);
+        self.list.retain(|reader| reader.is_found);
         self.list.sort_unstable_by_key(|reader| reader.context);
         self.deepest = self.list.iter().map(|reader| reader.depth).max().unwrap_or(0);
         self.known_acknowledged = 0;
         self.given_up.retain(|slot| self.list.iter().any(|reader| reader.slot == *slot));
-        self.expect_successors(registry);
-        reserve_spare(&mut self.list, &mut self.earlier);
+        self.review_expected();
+        reserve_spare(&mut self.list, capacity);
     }
 
-    /// The entry of a matched reader. A reader that was in the list before keeps its start and its mappings.
-    fn reader(&mut self, registry: &Registry, info: &WriterInfo, found: &Found<'_>) -> MatchedReader {
+    /// The entry of a matched reader. A reader that is in the list already, at `known`, keeps its start and its mappings.
+    fn reader(
+        &mut self,
+        registry: &Registry,
+        info: &WriterInfo,
+        found: &Found<'_>,
+        known: Option<usize>,
+    ) -> MatchedReader {
         let (requested, context_id) = (found.hot.qos(), found.hot.ctx_id());
         let is_latched = [info.qos.durability, requested.durability()] == [Durability::TransientLocal; 2];
         let mut needs_key_history = is_latched && self.checked_after > 0 && !requested.is_remote();
         let mut found_after = self.checked_after;
-        let (start, views) = match self.earlier.binary_search_by_key(&found.slot.index, |known| known.slot.index) {
-            Ok(at) if self.earlier[at].slot == found.slot => {
-                needs_key_history = self.earlier[at].needs_key_history;
-                found_after = self.earlier[at].found_after;
-                (self.earlier[at].start, std::mem::take(&mut self.earlier[at].views))
+        let (start, views) = match known.map(|at| &mut self.list[at]) {
+            Some(known) => {
+                needs_key_history = known.needs_key_history;
+                found_after = known.found_after;
+                (known.start, std::mem::take(&mut known.views))
             }
             _ if is_latched => (0, PeerViews::new(context_id)),
             // The check after the commit of sample `checked_after` did not find the reader. The reader therefore joined
@@ -252,19 +268,19 @@ impl Readers {
             needs_key_history,
             known: 0,
             views,
+            is_found: true,
         }
     }
 
     /// Keeps the claims of remote readers whose bridge process has died, because a bridge is usually restarted.
     fn expect_successors(&mut self, registry: &Registry) {
-        for before in &self.earlier {
+        for before in self.list.iter().filter(|reader| !reader.is_found) {
             let Some((site, claim)) = before.remote.zip(before.claim) else { continue };
-            let stays = self.list.iter().any(|now| now.remote == before.remote);
+            let stays = self.list.iter().any(|now| now.is_found && now.remote == before.remote);
             if !stays && !registry.context_runs(before.context, before.context_id) {
                 self.expected.add(Identity::Remote(site), claim);
             }
         }
-        self.review_expected();
     }
 
     /// Keeps the first samples until the running followers have subscribed. Call this after entering the graph.
@@ -326,7 +342,10 @@ impl Readers {
             let hot = registry.slot_words().cell(reader.cell);
             match unread::request_recheck(hot.pending(), hot.draining(), bit) {
                 Recheck::HasReadAll => reader.known = head,
-                Recheck::Marked => registry.waker().wake(reader.context),
+                Recheck::Marked => {
+                    registry.graph().set_ready(reader.slot, hot);
+                    registry.waker().wake(reader.context);
+                }
                 Recheck::WasMarked => {}
             }
         }

@@ -391,3 +391,23 @@ fn contexts_can_end_while_messages_come_for_their_callbacks() {
         done.store(true, Ordering::Release);
     });
 }
+
+/// The callback thread finds readers by their slot modulo 512, so here some of them share a group.
+#[test]
+fn each_of_many_subscriptions_gets_the_reports_of_its_own_messages() {
+    let domain = domain();
+    let (here, there) = (node(&context(domain), "s"), node(&context(domain), "p"));
+    let topics: Vec<_> = (0..600)
+        .map(|number| {
+            let (topic, sum) = (format!("/t{number}"), Sum::new());
+            let subscription = subscription(&here, &topic, depth(3));
+            set(&subscription, sum.callback());
+            (publisher(&there, &topic, depth(3)), subscription, sum)
+        })
+        .collect();
+    for (number, (publisher, _, sum)) in topics.iter().enumerate() {
+        burst(publisher, 1 + number % 3);
+        sum.reaches(1 + number % 3);
+    }
+    assert!(topics.iter().enumerate().all(|(number, (.., sum))| sum.get() == 1 + number % 3));
+}

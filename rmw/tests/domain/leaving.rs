@@ -26,7 +26,7 @@ fn a_node_that_leaves_takes_its_endpoints_out_of_the_graph() {
     assert_eq!((reader.matched_publishers().unwrap(), writer.matched_subscriptions().unwrap()), (0, 0));
     assert!(!caller.server_available().unwrap());
     assert_eq!(graph::count(&context, Kind::Client, "/s").unwrap(), 1);
-    let names: Vec<_> = graph::node_names(&context).unwrap().into_iter().map(|node| node.name).collect();
+    let names: Vec<_> = graph::node_names(&context).unwrap().iter().map(|node| node.name.clone()).collect();
     assert_eq!(names, ["staying"]);
     assert_eq!(take_all(&reader), [[1]], "what was sent before is still read");
 

@@ -1,5 +1,6 @@
 //! Domains: which processes meet, and what is left of those that leave.
 
+mod graph_queries;
 mod leaving;
 mod no_discovery;
 mod observed;

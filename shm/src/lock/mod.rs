@@ -8,14 +8,16 @@
 //! handler therefore closes the lock files in the child (`fork`). A child made by a raw `clone` system call runs no
 //! such handler and is not covered. `execve` closes the files too, because they are close-on-exec.
 //!
-//! Start at [`LockFile`].
+//! Start at [`LockFile`]. Testing a lock takes a system call, which a life word saves for a live process (`life_word`).
 
 mod file;
 mod fork;
+mod life_word;
 #[cfg(test)]
 mod tests;
 mod writers;
 
 pub use file::LockFile;
 pub use fork::{ForkSafe, fork_generation, has_forked_since};
+pub use life_word::{Life, LifeThread};
 pub use writers::has_writer;

@@ -35,8 +35,10 @@
 //! If a writer dies between commit and mark, the process that cleans up after the writer marks its class. If a reader
 //! dies, its words are freed with its slot in the registry, and no writer waits for them.
 
+mod ready;
 mod watermarks;
 
+pub use ready::{GROUPS, Groups, READY_WORDS, ReadyMask, group_of};
 pub use watermarks::Watermarks;
 
 use crate::crash_point;

@@ -11,13 +11,13 @@ from support.device_nodes import TOPIC, Camera, Relay, Remote, Viewer
 from .waiting import package, plugin_only
 
 
-def start(t: Trial, qos: Any = 10) -> tuple[Remote, Remote]:
+def start(t: Trial, qos: Any = 10, copies: int = 0) -> tuple[Remote, Remote]:
     """A camera, and a viewer that has imported its first frame."""
     plugin_only()
     device.build(t.work)
     camera = Remote(t, Camera, "camera", qos=qos)
     viewer = Remote(t, Viewer, "viewer", qos=qos)
-    t.equal((camera("send", 1), viewer("take")), (1, ([1], 1)), "the first frame, which has bytes and descriptors")
+    t.equal((camera("send", 1), viewer("take")), (copies, ([1], 1)), "copies, and the first frame")
     return camera, viewer
 
 
@@ -121,10 +121,33 @@ def a_subscription_gets_no_copies_while_its_device_starts(t: Trial) -> None:
 
 
 @case()
+def only_a_new_subscription_in_other_surroundings_costs_a_copy_from_the_device(t: Trial) -> None:
+    camera, _ = start(t)
+    near = Remote(t, Viewer, "near")
+    t.equal((camera("send", 2), near("take")), (0, ([2], 1)), "copies, and a viewer beside the camera")
+    apart = Remote(t, Viewer, "apart", visible_devices="1")
+    t.equal((camera("send", 3), apart("take"), camera("send", 4)), (1, ([3], 1), 0), "copies until the first import")
+    broken = Remote(t, Viewer, "broken", visible_devices="1")
+    broken("set", "fails")
+    t.equal((camera("send", 5), broken("take")), (1, ([5], 0)), "copies, and a viewer whose first import fails")
+
+
+@case()
+def a_failed_first_import_from_the_device_is_a_counted_loss_and_copies_follow(t: Trial) -> None:
+    plugin_only()
+    device.build(t.work)
+    camera, viewer = Remote(t, Camera, "camera"), Remote(t, Viewer, "viewer")
+    viewer("set", "fails")
+    t.equal((camera("send", 1), viewer("take")), (0, ([], 0)), "copies, and the first frame")
+    t.equal((camera("send", 2), viewer("take")), (1, ([2], 0)), "copies, and the second frame")
+    check_loss(t, 1, "is broken")
+
+
+@case()
 def buffers_that_cannot_be_copied_from_their_device_arrive_as_descriptors(t: Trial) -> None:
     camera, viewer = start(t)
     camera("set", "fails_to_copy")
-    late = Remote(t, Viewer, "late")
+    late = Remote(t, Viewer, "late", visible_devices="1")
     camera("send", 2)
     t.equal([viewer("take"), late("take")], [([2], 1)] * 2, "a viewer that has imported before, and a new one")
 
@@ -146,7 +169,7 @@ def a_content_filter_is_set_and_removed_while_buffers_on_a_device_are_unread(t: 
 
 @case()
 def a_late_joiner_gets_the_bytes_of_latched_buffers_on_a_device(t: Trial) -> None:
-    camera, viewer = start(t, qos=ros.latched(2))
+    camera, viewer = start(t, qos=ros.latched(2), copies=1)
     t.equal((camera("send", 2, 3), viewer("take")), (2, ([2, 3], 2)), "copies, and the viewer")
     camera.process.stop()
     t.equal(Remote(t, Viewer, "late", qos=ros.latched(2))("take"), ([2, 3], 0), "the late joiner")
@@ -183,7 +206,7 @@ def a_publisher_needs_no_thread_for_its_device_unless_another_import_hangs(t: Tr
     camera, viewer = start(t)
     threads = [name.read_text() for name in Path(f"/proc/{camera.process.pid}/task").glob("*/comm")]
     t.check("shoal-import\n" not in threads, "the camera has waited for another thread")
-    relay = Remote(t, Relay, "relay")
+    relay = Remote(t, Relay, "relay", visible_devices="1")
     relay("set", "has_one_lock")
     camera("send", 2)
     t.equal(viewer("take"), ([2], 1), "the frame of the running camera")

@@ -1,5 +1,6 @@
 """A camera whose frames are on the test device, and their viewers. A case calls their methods in other processes."""
 import ctypes
+import os
 from typing import Any
 
 from rclpy.serialization import deserialize_message, serialize_message
@@ -39,7 +40,9 @@ def number_of(message: MultiNested) -> int:
 
 class DeviceNode:
     def __init__(self, folder: str, name: str, accepted: str = "any", device: str = "first",
-                 release: int | None = None) -> None:
+                 release: int | None = None, visible_devices: str | None = None) -> None:
+        if visible_devices is not None:
+            os.environ["CUDA_VISIBLE_DEVICES"] = visible_devices
         if release is not None:
             ctypes.CDLL(None).choose_plugin(release)
         self.device = Device(folder, accepted, device)

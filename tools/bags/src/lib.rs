@@ -26,7 +26,7 @@ pub use check::contents::Fault;
 pub use check::contents::{Contents, Ending, TopicContents};
 pub use check::validate;
 pub use decode::value::{Array, DecodeError, Value};
-pub use decode::{Decoder, Decoders};
+pub use decode::{Decoder, Decoders, FieldSelection};
 pub use diff::report::{Deviation, DiffError, DiffReport, Difference, ShowValue, TopicReport};
 pub use diff::rules::{FieldPattern, Tolerance};
 pub use diff::{DiffOptions, diff};

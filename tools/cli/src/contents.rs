@@ -1,7 +1,7 @@
 //! The options with which `echo` and `tail` choose what they print of a message.
 
 use crate::format::{Shortening, plain_lines};
-use shoal_bags::{DecodeError, Decoder, FieldPath, Value};
+use shoal_bags::{DecodeError, Decoder, FieldPath, FieldSelection, Value};
 
 /// The length to which YAML cuts arrays and strings, as in `ros2 topic echo`.
 const DEFAULT_LENGTH: usize = 128;
@@ -38,7 +38,11 @@ impl Options {
 
     /// Decodes a message to YAML or JSON, without a final line break. The error is the reason for the user.
     pub fn render(&self, decoder: &Decoder, message: &[u8], is_json: bool) -> Result<String, String> {
-        let message = self.check(decoder).and_then(|()| decoder.decode(message)).map_err(|error| error.to_string())?;
+        let default = if is_json || self.full_length { usize::MAX } else { DEFAULT_LENGTH };
+        let shortening = Shortening { max_length: self.truncate_length.unwrap_or(default), hides_arrays: self.no_arr };
+        let max_elements = if self.no_arr { 0 } else { shortening.max_length };
+        let decode = |()| decoder.decode_selection(message, FieldSelection { fields: &self.field, max_elements });
+        let message = self.check(decoder).and_then(decode).map_err(|error| error.to_string())?;
         let names: Vec<String> = self.field.iter().map(FieldPath::to_string).collect();
         let mut selected = Vec::new();
         for (path, name) in self.field.iter().zip(&names) {
@@ -51,8 +55,6 @@ impl Options {
             1 => selected.remove(0).1,
             _ => Value::Message(selected),
         };
-        let default = if is_json || self.full_length { usize::MAX } else { DEFAULT_LENGTH };
-        let shortening = Shortening { max_length: self.truncate_length.unwrap_or(default), hides_arrays: self.no_arr };
         Ok(match &value {
             value if is_json => shortening.json(value),
             // A string that --field selects is printed whole and without quotes, for example to save a URDF.

@@ -49,7 +49,7 @@ impl Contender {
             | Work::ImageFan { in_place: true }
             | Work::Held { in_place: true } => setup.is_shoal(),
             // Large segments would only slow the start.
-            Work::BringUp(_) | Work::NodeStartUp(_) => !setup.is_tuned(),
+            Work::BringUp(_) | Work::NodeStartUp(_) | Work::NodeRing(..) => !setup.is_tuned(),
             Work::Idle => round == 0,
             _ => true,
         }

@@ -68,13 +68,17 @@ fn spin(role: Role, job: &Job, count: usize) -> Result<Vec<Report>> {
 
 /// Lets nodes that are ready begin, and ends them when all have reported.
 pub fn collect_reports(mut nodes: Vec<Process>) -> Result<Vec<Report>> {
-    for node in &mut nodes {
-        node.advance()?;
-    }
-    let read = |node: &mut Process| Ok(serde_json::from_value(node.answer()?)?);
-    let reports = nodes.iter_mut().map(read).collect();
+    let reports = read_reports(&mut nodes);
     Process::end_all(nodes);
     reports
+}
+
+/// Lets nodes that are ready begin, and waits for their reports.
+pub fn read_reports(nodes: &mut [Process]) -> Result<Vec<Report>> {
+    for node in &mut *nodes {
+        node.advance()?;
+    }
+    nodes.iter_mut().map(|node| Ok(serde_json::from_value(node.answer()?)?)).collect()
 }
 
 /// The age of the messages at the last node, and the share of all messages that have arrived.

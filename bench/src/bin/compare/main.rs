@@ -64,7 +64,7 @@ struct Options {
     #[arg(long = "rmw", required = true)]
     rmws: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: the rows with
-    /// executors, except node-autoware)
+    /// executors, except node-ring and node-autoware)
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Measure all rows
@@ -211,8 +211,11 @@ fn measure_row(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec
                 runner.setup.use_default_discovery_range();
             }
             let mut figures = match work {
-                Work::NodeRobot => rclcpp::robot(&runner),
-                Work::NodeImages { size, rate, loaned } => rclcpp::images(&runner, size, rate, loaned),
+                Work::NodeRobot(executor) => rclcpp::robot(&runner, executor),
+                Work::NodeImages { size, rate, loaned, executor } => {
+                    rclcpp::images(&runner, size, rate, loaned, executor)
+                }
+                Work::NodeRing(count, executor) => rclcpp::ring(&runner, count, executor),
                 Work::NodeStartUp(count) => rclcpp::start_up(&runner, count),
                 Work::NodeAutoware => rclcpp::autoware(&runner),
                 _ => runner.run(work, &setup.library),

@@ -88,6 +88,7 @@ pub fn product(short_name: &str) -> String {
         "fastrtps" => "Fast DDS".into(),
         "cyclonedds" => "Cyclone DDS".into(),
         "zenoh" => "Zenoh".into(),
+        "unix_socket" => "Unix sockets".into(),
         other => format!("rmw_{other}"),
     }
 }

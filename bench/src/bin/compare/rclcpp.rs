@@ -9,11 +9,11 @@ use shoal_bench_harness::usage;
 
 use crate::child::Process;
 use crate::executors::{self, RECORDER_CPU, ROBOT_CPU};
-use crate::figures::{CPU, DELIVERED, Figure, MEMORY, WALL_TIME};
+use crate::figures::{CPU, DELIVERED, Figure, LATENCY, MEMORY, WALL_TIME};
 use crate::headline;
 use crate::role::executor::Report;
 use crate::topology::{self, AUTOWARE_PROCESSES, Node, Output};
-use crate::work::Runner;
+use crate::work::{Executor, Runner};
 
 /// How long many nodes may take to start and match.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -29,20 +29,58 @@ const SETTLING_TIME: Duration = Duration::from_secs(5);
 #[error("did not start: {0}")]
 pub struct DidNotStart(String);
 
+/// How the nodes of a process run.
+#[derive(Clone, Copy)]
+struct Mode {
+    loaned: bool,
+    executor: Executor,
+}
+
+impl Mode {
+    const PLAIN: Mode = Mode { loaned: false, executor: Executor::SingleThreaded };
+}
+
 /// Measures [`topology::robot`].
-pub fn robot(runner: &Runner) -> Result<Vec<Figure>> {
-    executors::robot_figures(&spin(runner, &topology::robot(), "copied")?, runner.durations.seconds)
+pub fn robot(runner: &Runner, executor: Executor) -> Result<Vec<Figure>> {
+    let reports = spin(runner, &topology::robot(), Mode { executor, ..Mode::PLAIN })?;
+    executors::robot_figures(&reports, runner.durations.seconds)
 }
 
 /// Measures [`topology::camera`]. The CPU time is that of both processes.
-pub fn images(runner: &Runner, size: usize, rate: u32, loaned: bool) -> Result<Vec<Figure>> {
-    let reports = spin(runner, &topology::camera(size, rate.into()), if loaned { "loaned" } else { "copied" })?;
+pub fn images(runner: &Runner, size: usize, rate: u32, loaned: bool, executor: Executor) -> Result<Vec<Figure>> {
+    let reports = spin(runner, &topology::camera(size, rate.into()), Mode { loaned, executor })?;
     headline::verify_network(&runner.setup, size)?;
-    let mut figures = executors::shared_figures(&reports)?;
+    Ok([executors::shared_figures(&reports)?, vec![cpu_per_message(&reports)]].concat())
+}
+
+/// Measures [`topology::ring`]. The latency is the median of the nodes' medians. The memory is read after the messages.
+pub fn ring(runner: &Runner, count: usize, executor: Executor) -> Result<Vec<Figure>> {
+    let nodes = topology::ring(count);
+    let command = |node| command(runner, Mode { executor, ..Mode::PLAIN }, &describe(&nodes, node, 0));
+    let (mut processes, seconds) = start_together(runner, nodes.iter().map(command).collect::<Result<_>>()?)?;
+    std::thread::sleep(SETTLING_TIME);
+    let mut reports = executors::read_reports(&mut processes)?;
+    let memory = memory_of(&processes);
+    Process::end_all(processes);
+    reports.sort_by(|one, other| one.age.total_cmp(&other.age));
+    Ok(vec![
+        (WALL_TIME.into(), seconds),
+        (LATENCY.into(), reports[count / 2].age / 1000.0),
+        cpu_per_message(&reports),
+        memory,
+        (DELIVERED.into(), executors::delivered(&reports)),
+    ])
+}
+
+fn cpu_per_message(reports: &[Report]) -> Figure {
     let cpu: u64 = reports.iter().map(|report| report.cpu).sum();
     let messages: u64 = reports.iter().map(|report| report.measured).sum();
-    figures.push((CPU.into(), cpu as f64 / 1000.0 / messages as f64));
-    Ok(figures)
+    (CPU.into(), cpu as f64 / 1000.0 / messages as f64)
+}
+
+fn memory_of(processes: &[Process]) -> Figure {
+    let bytes: u64 = processes.iter().map(|process| usage::pss(process.id())).sum();
+    (MEMORY.into(), bytes as f64 / f64::from(1 << 20))
 }
 
 /// Starts this many nodes at once. Each publishes a topic, and subscribes to that of its neighbour.
@@ -50,26 +88,26 @@ pub fn start_up(runner: &Runner, count: usize) -> Result<Vec<Figure>> {
     let node = |number| {
         let next = (number + 1) % count;
         let endpoints = format!("publisher /ring_{number} 1 0 subscription /ring_{next} 1");
-        command(runner, "copied", &format!("node node_{number} {endpoints}"))
+        command(runner, Mode::PLAIN, &format!("node node_{number} {endpoints}"))
     };
     let (processes, seconds) = start_together(runner, (0..count).map(node).collect::<Result<_>>()?)?;
-    let memory: u64 = processes.iter().map(|process| usage::pss(process.id())).sum();
+    let memory = memory_of(&processes);
     Process::end_all(processes);
-    Ok(vec![(WALL_TIME.into(), seconds), (MEMORY.into(), memory as f64 / f64::from(1 << 20))])
+    Ok(vec![(WALL_TIME.into(), seconds), memory])
 }
 
 /// Starts [`topology::autoware`] and the recorder of bench/rclcpp at once, and then measures their CPU time.
 pub fn autoware(runner: &Runner) -> Result<Vec<Figure>> {
     let nodes = topology::autoware();
     let topics = nodes.iter().flat_map(Node::outputs).count();
-    let mut recorder = command(runner, "copied", &format!("node recorder recorder {topics}"))?;
+    let mut recorder = command(runner, Mode::PLAIN, &format!("node recorder recorder {topics}"))?;
     // Fast DDS's discovery server shows the whole graph only to such a client.
     recorder.env("ROS_SUPER_CLIENT", "TRUE");
     let mut commands = vec![recorder];
     for first in 0..AUTOWARE_PROCESSES {
         let own = nodes.iter().skip(first).step_by(AUTOWARE_PROCESSES);
         let descriptions: Vec<_> = own.map(|node| describe(&nodes, node, 1)).collect();
-        commands.push(command(runner, "copied", &descriptions.join("\n"))?);
+        commands.push(command(runner, Mode::PLAIN, &descriptions.join("\n"))?);
     }
     let (processes, seconds) = start_together(runner, commands)?;
     std::thread::sleep(SETTLING_TIME);
@@ -104,8 +142,8 @@ fn start_together(runner: &Runner, mut commands: Vec<Command>) -> Result<(Vec<Pr
     Ok((processes, seconds))
 }
 
-fn spin(runner: &Runner, nodes: &[Node], messages: &str) -> Result<Vec<Report>> {
-    let start = |node| start(&mut command(runner, messages, &describe(nodes, node, 0))?);
+fn spin(runner: &Runner, nodes: &[Node], mode: Mode) -> Result<Vec<Report>> {
+    let start = |node| start(&mut command(runner, mode, &describe(nodes, node, 0))?);
     let mut processes = nodes.iter().map(start).collect::<Result<Vec<_>>>()?;
     for process in &mut processes {
         process.ready()?;
@@ -118,11 +156,13 @@ fn start(command: &mut Command) -> Result<Process> {
     Process::spawn("rclcpp node", command)
 }
 
-/// The command for a process with the described nodes. `messages` is "copied" or "loaned".
-fn command(runner: &Runner, messages: &str, nodes: &str) -> Result<Command> {
+/// The command for a process with the described nodes.
+fn command(runner: &Runner, mode: Mode, nodes: &str) -> Result<Command> {
     let program = runner.rclcpp.as_ref().context("the option --rclcpp is missing")?;
     let mut command = Command::new(program);
-    command.arg(format!("{messages} {} {nodes}", runner.durations.seconds));
+    let messages = if mode.loaned { "loaned" } else { "copied" };
+    let executor = if mode.executor == Executor::Events { "events" } else { "single" };
+    command.arg(format!("{messages} {executor} {} {nodes}", runner.durations.seconds));
     command.args(["--ros-args", "--disable-external-lib-logs"]);
     // Since Iron, subscriptions take no loans by default.
     command.env("ROS_DISABLE_LOANED_MESSAGES", "0");

@@ -79,9 +79,17 @@ pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
 /// The figures of a row with executors that the tables show, each with its title.
 pub fn shown_figures(work: Work) -> &'static [(&'static str, &'static str)] {
     match work {
-        Work::Robot | Work::NodeRobot => &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")],
+        Work::Robot | Work::NodeRobot(_) => {
+            &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")]
+        }
         Work::NodeImages { .. } => &[(LATENCY, "one-way latency, µs"), (CPU, "CPU time per message, µs")],
         Work::NodeStartUp(_) => &[(WALL_TIME, "until all have matched, s"), (MEMORY, "memory of all, MiB")],
+        Work::NodeRing(..) => &[
+            (WALL_TIME, "until all have matched, s"),
+            (LATENCY, "one-way latency, µs"),
+            (CPU, "CPU time per message, µs"),
+            (MEMORY, "memory of all, MiB"),
+        ],
         Work::NodeAutoware => &[
             (WALL_TIME, "until all have matched, s"),
             (ROBOT_CPU, "CPU time, % of a core"),

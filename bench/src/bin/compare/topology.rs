@@ -86,6 +86,15 @@ pub fn camera(size: usize, rate: f64) -> Vec<Node> {
     vec![Node::new("camera", 0).publishes("/image", size, rate), Node::new("viewer", 0).reads(&["/image"])]
 }
 
+/// Nodes that each send 256 bytes to the next one, at 20 Hz.
+pub fn ring(count: usize) -> Vec<Node> {
+    let topic = |number: usize| -> &'static str { format!("/ring_{}", number % count).leak() };
+    let node = |number| {
+        Node::new(format!("node_{number}").leak(), 0).publishes(topic(number), 256, 20.0).reads(&[topic(number + 1)])
+    };
+    (0..count).map(node).collect()
+}
+
 /// A mobile robot with a lidar, a camera and a depth camera. A scan passes five nodes on its way to the last one.
 pub fn robot() -> Vec<Node> {
     const IMAGE: usize = 640 * 480 * 3;
@@ -155,7 +164,7 @@ mod tests {
 
     #[test]
     fn every_topic_has_a_publisher_and_a_subscription() {
-        for nodes in [robot(), chain(1.0), autoware()] {
+        for nodes in [robot(), chain(1.0), ring(3), autoware()] {
             for node in &nodes {
                 assert!(node.inputs.iter().all(|input| publishers(&nodes, input.topic) > 0), "{}", node.name);
                 assert!(node.outputs().all(|output| subscriptions(&nodes, output.topic) > 0), "{}", node.name);

@@ -42,15 +42,24 @@ const IMAGE: usize = 8 << 20;
 /// The history depth for a source that is faster than its sinks.
 const DEPTH: usize = 10;
 
+/// The executor of rclcpp nodes.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Executor {
+    SingleThreaded,
+    Events,
+}
+
 /// One kind of work.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Work {
     /// Twenty processes with the topics, rates and idle items of a mobile robot.
     Robot,
     /// The same robot, made of rclcpp nodes.
-    NodeRobot,
+    NodeRobot(Executor),
     /// Images of this size between two rclcpp nodes, at this rate in Hz.
-    NodeImages { size: usize, rate: u32, loaned: bool },
+    NodeImages { size: usize, rate: u32, loaned: bool, executor: Executor },
+    /// This many rclcpp nodes, each of which sends small messages to the next.
+    NodeRing(usize, Executor),
     /// This many rclcpp nodes that start at the same time.
     NodeStartUp(usize),
     /// As many rclcpp nodes, processes and endpoints as Autoware has, and a stand-in for its recorder.
@@ -102,12 +111,12 @@ impl Work {
 
     /// Whether the time of discovery is measured, with rclcpp nodes.
     pub fn starts_many_nodes(self) -> bool {
-        matches!(self, Work::NodeStartUp(_) | Work::NodeAutoware)
+        matches!(self, Work::NodeStartUp(_) | Work::NodeRing(..) | Work::NodeAutoware)
     }
 
     /// Whether the nodes are processes of the program in bench/rclcpp.
     pub fn needs_rclcpp(self) -> bool {
-        matches!(self, Work::NodeRobot | Work::NodeImages { .. }) || self.starts_many_nodes()
+        matches!(self, Work::NodeRobot(_) | Work::NodeImages { .. }) || self.starts_many_nodes()
     }
 }
 
@@ -124,15 +133,20 @@ pub struct Row {
 pub fn rows() -> Vec<Row> {
     let row = |name: &str, work| Row { name: name.into(), work };
     let in_place = |payload, size| Work::ImageTrip { payload, size, in_place: true };
+    let images = |size, rate, loaned, executor| Work::NodeImages { size, rate, loaned, executor };
     let mut rows = vec![row("whole-robot", Work::Robot)];
     rows.extend(executors::RATES.map(|rate| row(&format!("forward-{rate}hz"), Work::Forward(rate))));
     rows.extend([50, 500].map(|count| row(&format!("wait-for-{count}"), Work::IdleWait(count))));
     rows.extend([
-        row("node-robot", Work::NodeRobot),
-        row("node-64-100hz", Work::NodeImages { size: 64, rate: 100, loaned: false }),
-        row("node-1m-30hz", Work::NodeImages { size: 1 << 20, rate: 30, loaned: false }),
-        row("node-6m-30hz", Work::NodeImages { size: 6 << 20, rate: 30, loaned: false }),
-        row("node-6m-loaned", Work::NodeImages { size: FRAME, rate: 30, loaned: true }),
+        row("node-robot", Work::NodeRobot(Executor::SingleThreaded)),
+        row("node-robot-events", Work::NodeRobot(Executor::Events)),
+        row("node-1k-100hz", images(1 << 10, 100, false, Executor::SingleThreaded)),
+        row("node-1k-events", images(1 << 10, 100, false, Executor::Events)),
+        row("node-1m-30hz", images(1 << 20, 30, false, Executor::SingleThreaded)),
+        row("node-6m-30hz", images(6 << 20, 30, false, Executor::SingleThreaded)),
+        row("node-6m-loaned", images(FRAME, 30, true, Executor::SingleThreaded)),
+        row("node-ring-200", Work::NodeRing(200, Executor::SingleThreaded)),
+        row("node-ring-200-events", Work::NodeRing(200, Executor::Events)),
         row("node-start-30", Work::NodeStartUp(30)),
         row("node-autoware", Work::NodeAutoware),
     ]);
@@ -236,7 +250,8 @@ impl Runner {
                 Ok(figures(&Process::run(Role::IdleWaiter, &Job { count, ..self.job(rmw, 0) })?, ""))
             }
             Work::Headline(_)
-            | Work::NodeRobot
+            | Work::NodeRobot(_)
+            | Work::NodeRing(..)
             | Work::NodeImages { .. }
             | Work::NodeStartUp(_)
             | Work::NodeAutoware => Ok(Vec::new()),
@@ -424,7 +439,7 @@ fn number(value: &Value, key: &str) -> f64 {
 }
 
 /// Finds the rows whose names contain one of the words. Without a word, these are the rows with executors,
-/// except `node-autoware`, which takes minutes.
+/// except `node-ring` and `node-autoware`, which take minutes.
 ///
 /// # Errors
 /// A word is not part of any row's name.
@@ -435,7 +450,7 @@ pub fn chosen(only: &[String]) -> Result<Vec<Row>> {
         bail!("there is no row {unknown:?}; the rows are {}", names.join(", "));
     }
     let is_chosen = |row: &Row| match only {
-        [] => row.work.has_executors() && row.work != Work::NodeAutoware,
+        [] => row.work.has_executors() && !matches!(row.work, Work::NodeRing(..) | Work::NodeAutoware),
         words => words.iter().any(|word| row.name.contains(word.as_str())),
     };
     Ok(all.into_iter().filter(is_chosen).collect())

@@ -31,6 +31,15 @@ pub(crate) struct ArrivalCount {
     pub(crate) available: u64,
 }
 
+/// What the callback thread learns from counting an entity's arrivals.
+pub(crate) struct ThreadCount {
+    /// How many have arrived in total.
+    pub(crate) arrived: u64,
+    /// Whether an arrival may have another cause than a message to the endpoint or a change of the graph. The thread
+    /// then counts the entity after each wake-up.
+    pub(crate) needs_polling: bool,
+}
+
 /// How many messages have arrived at a reader. A thread adds a message under the reader's lock, before it clears the
 /// message's unread mark. So the total of a reader without marks is up to date, and can be read without the lock.
 ///
@@ -68,7 +77,7 @@ impl ArrivalTotal {
         if self.pending_repeats.fetch_add(1, Ordering::Relaxed) == 0 {
             self.repeat_at.store(mono_ns() + REPEAT_PERIOD_NS, Ordering::Relaxed);
             // Wake the callback thread, so that it sets its timeout to `repeat_at`.
-            wake_thread(registry);
+            recheck_all(registry);
         }
     }
 
@@ -98,9 +107,15 @@ impl ArrivalTotal {
     }
 }
 
-/// Wakes the context's callback thread, so that it checks for due calls.
+/// Wakes the context's callback thread. The caller has recorded which endpoint the thread has to check.
 pub(crate) fn wake_thread(registry: &Registry) {
     registry.doorbell().at(DoorbellId::CALLBACKS).wake();
+}
+
+/// Makes the context's callback thread check all endpoints, after a change that no sender announces. Takes no lock.
+pub(crate) fn recheck_all(registry: &Registry) {
+    registry.ready_mask().set_all();
+    wake_thread(registry);
 }
 
 /// A callback to install, and the entity whose arrivals it reports.
@@ -112,11 +127,10 @@ pub(crate) trait Countable: Send + Sync {
     /// [`Callbacks`] or call a callback.
     fn count_arrivals(&self) -> ArrivalCount;
 
-    /// Returns how many have arrived in total. Appends to `times` the send times of the unread messages that follow the
-    /// first `reported` arrivals, in ns of CLOCK_MONOTONIC and in any order. It may also add the times of older
-    /// messages.
-    fn count_with_send_times(&self, _reported: u64, _times: &mut Vec<u64>) -> u64 {
-        self.count_arrivals().arrived
+    /// Counts for the callback thread. Appends to `times` the send times of the unread messages that follow the first
+    /// `reported` arrivals, in ns of CLOCK_MONOTONIC and in any order. It may also add the times of older messages.
+    fn count_with_send_times(&self, _reported: u64, _times: &mut Vec<u64>) -> ThreadCount {
+        ThreadCount { arrived: self.count_arrivals().arrived, needs_polling: true }
     }
 
     /// Like [`count_arrivals`](Self::count_arrivals), for a thread that must not block for long. `None` if another

@@ -23,7 +23,6 @@ static IS_USED: AtomicBool = AtomicBool::new(false);
 
 /// Records that this thread has sent something to an endpoint of its own context that has a callback. Returns false if
 /// the thread is exiting and so cannot make the call.
-#[inline(never)]
 fn record_sent(to: SlotId) -> bool {
     if !IS_USED.load(Ordering::Relaxed) {
         IS_USED.store(true, Ordering::Relaxed);
@@ -67,7 +66,17 @@ impl CallbackGuard<'_> {
 /// context, the mask leaves out the callback thread, and the caller's [`CallbackGuard`] makes the call instead.
 #[inline(always)]
 pub(crate) fn doorbells_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: SlotId, hot: &HotCell) -> u16 {
-    let (doorbells, callbacks) = (hot.doorbells(), DoorbellId::CALLBACKS.name());
-    let is_ours = doorbells & callbacks != 0 && hot.ctx_id() == registry.context_id() && record_sent(to);
-    if is_ours { doorbells & !callbacks } else { doorbells }
+    let doorbells = hot.doorbells();
+    let callbacks = DoorbellId::CALLBACKS.name();
+    if doorbells & callbacks == 0 || leave_to_thread(registry, to, hot) { doorbells } else { doorbells & !callbacks }
+}
+
+/// Arranges for the call of an endpoint's callback. Returns true if the callback thread has to be woken for it.
+#[inline(never)]
+fn leave_to_thread(registry: &Registry, to: SlotId, hot: &HotCell) -> bool {
+    if hot.ctx_id() == registry.context_id() && record_sent(to) {
+        return false;
+    }
+    registry.graph().set_ready(to, hot);
+    true
 }

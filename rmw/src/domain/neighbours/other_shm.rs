@@ -48,8 +48,8 @@ impl Mounts {
         }
         let shm = root.metadata().ok()?;
         let device = std::fs::metadata("/").map_or(0, |found| found.dev());
-        let ipc = std::fs::metadata("/proc/self/ns/ipc").map_or(0, |found| found.ino());
-        let namespace = std::fs::metadata("/proc/self/ns/mnt").map_or(0, |found| found.ino());
+        let ipc = shoal_shm::procfs::namespace("ipc").unwrap_or(0);
+        let namespace = shoal_shm::procfs::namespace("mnt").unwrap_or(0);
         Some(Mounts { shm: [shm.dev(), shm.ino()], container: [device, ipc], namespace })
     }
 }

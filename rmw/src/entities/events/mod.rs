@@ -30,7 +30,7 @@ use shoal_shm::sync::Mutex;
 use shoal_shm::wait::IdleStamp;
 
 use crate::domain::callbacks::handle::CallbackHandle;
-use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackKind, Countable};
+use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackKind, Countable, ThreadCount};
 use crate::domain::context::Context;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};
@@ -218,9 +218,8 @@ impl<'a> Event<'a> {
     }
 
     /// The current generation of the peers, if the event is not ready and only a change of peers can make it ready.
-    /// Time, messages or the death of a peer cause the other kinds of events.
     pub(crate) fn idle_until(&self) -> Option<PeersSeen> {
-        if !matches!(self.kind, EventKind::IncompatibleQos | EventKind::IncompatibleType) {
+        if !only_follows_graph(self.kind) {
             return None;
         }
         // The generation is read first, so that a change during the check is seen later.
@@ -291,6 +290,11 @@ impl<'a> Event<'a> {
     }
 }
 
+/// Whether only a change of the graph causes this kind of event. Time, messages or the death of a peer cause the others.
+fn only_follows_graph(kind: EventKind) -> bool {
+    matches!(kind, EventKind::IncompatibleQos | EventKind::IncompatibleType)
+}
+
 /// One kind of event of an endpoint, as its callback counts it.
 struct Counted {
     events: Arc<Events>,
@@ -309,9 +313,12 @@ impl Countable for Counted {
         ArrivalCount { arrived: happened, available: happened - taken }
     }
 
+    fn count_with_send_times(&self, _reported: u64, _times: &mut Vec<u64>) -> ThreadCount {
+        ThreadCount { arrived: self.count_arrivals().arrived, needs_polling: !only_follows_graph(self.kind) }
+    }
+
     fn total_if_idle(&self) -> Option<u64> {
-        // Time, messages or the death of a peer cause the other events.
-        if !matches!(self.kind, EventKind::IncompatibleQos | EventKind::IncompatibleType) {
+        if !only_follows_graph(self.kind) {
             return None;
         }
         self.idle_stamp.read(self.events.endpoint.peers_generation()).map(u64::from)

@@ -8,9 +8,9 @@
 use std::sync::Arc;
 
 use shoal_registry::{Found, Interest, Kind, PolicyKind, Qos, Registry, SlotId, SlotState, TopicHash, qos_compatible};
-use shoal_shm::background::is_real_time;
 use shoal_shm::futex::coarse_monotonic_nanos;
 use shoal_shm::sync::{AtomicU32, AtomicU64, CachedFlags, Mutex, Ordering};
+use shoal_shm::wait::Scheduling;
 
 use super::liveliness::{LivelinessCounts, PeerLiveliness};
 use super::status::{Count, EventKind, MatchedStatus, Status};
@@ -84,8 +84,6 @@ pub(super) struct PeerEvents {
 struct KnownPeers {
     /// The peers that the last scan found, sorted by slot.
     peers: Vec<Peer>,
-    /// The list of peers before the last scan. It is kept for its capacity, so that a scan allocates nothing.
-    earlier: Vec<Peer>,
     /// How many peers ever matched. `current` is how many match now, and `current_taken` that number at the last take.
     ever: Count,
     current: u64,
@@ -106,6 +104,8 @@ struct Peer {
     context_id: u64,
     /// The liveliness of a matched publisher. `None` for other peers.
     life: Option<PeerLiveliness>,
+    /// The current scan has found the peer.
+    is_found: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -197,26 +197,30 @@ impl PeerEvents {
     #[cold]
     fn scan(&self, endpoint: &Endpoint) {
         let state = &mut *self.state.lock();
-        let known = std::mem::replace(&mut state.peers, std::mem::take(&mut state.earlier));
-        state.peers.clear();
+        let (known, capacity) = (state.peers.len(), state.peers.capacity());
+        for peer in &mut state.peers {
+            peer.is_found = false;
+        }
         // The match key 0 finds the endpoints of all types.
         endpoint.registry.for_each_peer(endpoint.peers_kind(), endpoint.channel.topic, 0, |found| {
             if found.state != SlotState::Live {
                 return;
             }
-            match find(&known, found.slot) {
-                Some(peer) => state.peers.push(peer),
+            match find(&mut state.peers[..known], found.slot) {
+                Some(peer) => peer.is_found = true,
                 // A peer that cannot be read is just leaving. That changes the generation, so another scan follows.
                 None => self.add_peer(state, endpoint, &found).unwrap_or_default(),
             }
         });
-        for peer in known.iter().filter(|peer| peer.relation == Relation::Matched) {
-            if find(&state.peers, peer.slot).is_none() {
-                state.on_left(endpoint, peer);
+        for index in 0..known {
+            let peer = state.peers[index];
+            if !peer.is_found && peer.relation == Relation::Matched {
+                state.on_left(endpoint, &peer);
             }
         }
-        state.earlier = known;
-        reserve_spare(&mut state.peers, &mut state.earlier);
+        state.peers.retain(|peer| peer.is_found);
+        state.peers.sort_unstable_by_key(|peer| peer.slot.index);
+        reserve_spare(&mut state.peers, capacity);
         // A program that takes a matched event must not get an older count afterwards.
         self.matches.invalidate();
         self.unread.set(state.unread());
@@ -232,7 +236,7 @@ impl PeerEvents {
                 state.types.add(1);
                 warn_of_changed_type(&endpoint.registry, endpoint.slot, found.slot);
             }
-            state.peers.push(Peer { slot: found.slot, relation, context_id, life: None });
+            state.peers.push(Peer { slot: found.slot, relation, context_id, life: None, is_found: true });
             return Some(());
         }
         let peer = endpoint.registry.graph().profile(found.slot, found.hot)?;
@@ -244,7 +248,7 @@ impl PeerEvents {
             Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, found.hot.qos().is_remote())),
             Err(policy) => (state.mismatched(policy), None),
         };
-        state.peers.push(Peer { slot: found.slot, relation, context_id, life });
+        state.peers.push(Peer { slot: found.slot, relation, context_id, life, is_found: true });
         Some(())
     }
 }
@@ -313,14 +317,13 @@ impl KnownPeers {
     }
 }
 
-/// The peer in this slot. `peers` is sorted by slot index, because a scan visits the slots in order.
-fn find(peers: &[Peer], slot: SlotId) -> Option<Peer> {
+/// The peer in this slot. `peers` is sorted by slot index.
+fn find(peers: &mut [Peer], slot: SlotId) -> Option<&mut Peer> {
     let at = peers.binary_search_by_key(&slot.index, |peer| peer.slot.index).ok()?;
-    peers.get(at).copied().filter(|peer| peer.slot == slot)
+    peers.get_mut(at).filter(|peer| peer.slot == slot)
 }
 
-/// A killed peer changes no generation, so a cached count also expires after this many nanoseconds (0.54 s). A sensor
-/// at 10 Hz then checks with the kernel whether its peers are alive for one message in five.
+/// A killed peer changes no generation, so a cached count also expires after this many nanoseconds (0.54 s).
 const CACHE_PERIOD_NS: u64 = 1 << 29;
 
 const COUNT_BITS: u32 = 17;
@@ -355,7 +358,20 @@ impl MatchCount {
         if cached >> COUNT_BITS == key >> COUNT_BITS {
             return Ok((cached - key) as usize);
         }
-        Ok(self.count_again(registry, peers, channel, own, key))
+        Ok(self.renew(registry, cached, key).unwrap_or_else(|| self.count_again(registry, peers, channel, own, key)))
+    }
+
+    /// Keeps a count that has only expired, if no process has died. A reaper increments the generation before
+    /// [`Registry::are_all_alive`] forgets the dead context, so the next call counts again after that.
+    #[inline]
+    fn renew(&self, registry: &Registry, cached: u64, key: u64) -> Option<usize> {
+        let has_only_expired = cached != 0 && (cached ^ key) >> (PERIOD_BITS + COUNT_BITS) == 0;
+        if !has_only_expired || !registry.are_all_alive() {
+            return None;
+        }
+        let count = cached % (1 << COUNT_BITS);
+        self.cached.compare_exchange(cached, key | count, Ordering::Relaxed, Ordering::Relaxed).ok()?;
+        Some(count as usize)
     }
 
     /// Makes the next call count again. A peer changes its slot before it changes the generation, so a search may have
@@ -365,10 +381,10 @@ impl MatchCount {
         self.cached.store(0, Ordering::Relaxed);
     }
 
-    /// Asks the kernel only about the processes of the matched peers, so the size of the domain does not matter.
     #[cold]
     fn count_again(&self, registry: &Registry, peers: Kind, channel: Channel, own: &Qos, key: u64) -> usize {
         let counting = self.counting.lock();
+        let is_real_time = || Scheduling::checked() == Scheduling::RealTime;
         let mut count = 0;
         let mut has_dead_peer = false;
         registry.for_each_peer(peers, channel.topic, channel.match_key, |found| {
@@ -379,7 +395,9 @@ impl MatchCount {
             if found.state != SlotState::Live || !is_match() {
                 return;
             }
-            if registry.context_alive(found.hot.owner().0, found.hot.ctx_id()) {
+            let (owner, id) = (found.hot.owner().0, found.hot.ctx_id());
+            // A real-time thread takes the life word as proof of a death, and so makes no system call.
+            if !(registry.context_is_ending(owner) && is_real_time()) && registry.context_alive(owner, id) {
                 count += 1;
             } else {
                 has_dead_peer = true;

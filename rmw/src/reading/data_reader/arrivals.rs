@@ -149,7 +149,9 @@ impl Arrivals {
             self.times.extend(accepted.times.drain(..));
         }
         self.heads.sort_unstable_by_key(|(slot, _)| slot.word());
-        reserve_spare(&mut self.heads, &mut self.earlier);
+        reserve_spare(&mut self.heads, self.earlier.capacity());
+        self.earlier.clear();
+        self.earlier.reserve_exact(self.heads.capacity());
         self.times.sort_unstable();
     }
 }

@@ -8,7 +8,7 @@ use super::state::{ReaderState, TakeMode};
 use super::take::SampleQueue;
 use super::{DataReader, arrivals};
 use crate::domain::callbacks::interface::{
-    ArrivalCount, COUNT_LOCK_TIMEOUT, Countable, QueueDepth, mapping_retry_time,
+    ArrivalCount, COUNT_LOCK_TIMEOUT, Countable, QueueDepth, ThreadCount, mapping_retry_time,
 };
 use crate::domain::endpoint_lock::EndpointLock;
 
@@ -26,12 +26,15 @@ impl Countable for DataReader {
         self.state.lock_to_run().count_arrivals(self.context())
     }
 
-    fn count_with_send_times(&self, reported: u64, times: &mut Vec<u64>) -> u64 {
+    fn count_with_send_times(&self, reported: u64, times: &mut Vec<u64>) -> ThreadCount {
         let state = &mut *self.state.lock_to_run();
         let ArrivalCount { arrived, available } = state.count_arrivals(self.context());
         let SampleQueue { sources, samples, .. } = &mut state.queue;
         arrivals::add_send_times(sources, samples, available.min(arrived.saturating_sub(reported)), times);
-        arrived
+        let needs_polling = state.queue.counter.is_incomplete
+            || self.slot_if_marks_suffice().is_none()
+            || self.setup.arrived.next_repetition().is_some();
+        ThreadCount { arrived, needs_polling }
     }
 
     fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {

@@ -18,7 +18,7 @@ use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
 use super::{bounds, rejoining};
-use crate::domain::callbacks::interface::{ArrivalCount, QueueDepth, wake_thread};
+use crate::domain::callbacks::interface::{ArrivalCount, QueueDepth, recheck_all};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
 use crate::domain::notes::write_demand;
@@ -225,7 +225,7 @@ impl ReaderState {
         if matches!(self.take_mode, TakeMode::Direct) {
             arrivals::count(&mut self.queue.sources);
         }
-        wake_thread(&self.queue.sources.registry);
+        recheck_all(&self.queue.sources.registry);
     }
 
     /// Prepares for a rejoin.

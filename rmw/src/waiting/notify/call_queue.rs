@@ -38,22 +38,23 @@ impl CallQueue {
     }
 
     /// Queues calls for one callback's arrivals from `reported + 1` to `last.total`. `times` has the send times of the
-    /// newest arrivals. Arrivals that were overwritten or already taken have none.
-    pub(super) fn add(&mut self, reported: u64, last: Call, times: &mut [u64]) {
+    /// newest arrivals. Arrivals that were overwritten or already taken have none. Returns false if some arrivals are
+    /// left to the next round.
+    pub(super) fn add(&mut self, reported: u64, last: Call, times: &mut [u64]) -> bool {
         times.sort_unstable();
         let unreported = usize::try_from(last.total - reported).unwrap_or(usize::MAX);
         let times = &times[times.len().saturating_sub(unreported)..];
         if times.is_empty() {
             // Events have no time.
             self.calls.push((self.start, last));
-            return;
+            return true;
         }
         let due = times.iter().take_while(|time| !self.is_during_round(**time)).count();
         if due == 0 && times.len() < unreported {
             // All remaining messages are too new, because a fast publisher has overwritten the older ones. That can
             // happen in every round, so report one arrival anyway, or the callback would starve.
             self.calls.push((self.start, Call { total: reported + 1, ..last }));
-            return;
+            return false;
         }
         for (index, time) in times[..due].iter().enumerate() {
             // Report the overwritten arrivals with the last call. Reported earlier, they would make the executor take
@@ -61,6 +62,7 @@ impl CallQueue {
             let total = if index + 1 == times.len() { last.total } else { reported + 1 + index as u64 };
             self.calls.push((*time, Call { total, ..last }));
         }
+        due == times.len()
     }
 
     /// Whether `time` is after the start of the round. A time in the future is invalid, and must not delay a call.

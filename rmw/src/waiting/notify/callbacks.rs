@@ -10,8 +10,8 @@ use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Ordering;
 
+use super::entries::first_key;
 use super::notifier::Notifier;
-use super::state::first_key;
 use super::thread;
 use crate::domain::callbacks::interface::{CallbackId, CallbackKey, CallbackKind, Callbacks, NewCallback, wake_thread};
 use crate::values::error::Result;
@@ -22,7 +22,7 @@ impl Notifier {
     fn needs_thread(&self, key: CallbackKey, registry: &Registry) -> bool {
         let _parked = registry.park_at(DoorbellId::CALLBACKS);
         let state = self.state.lock();
-        let Some(entry) = state.entries.get(&key).filter(|entry| entry.needs_count()) else { return false };
+        let Some(entry) = state.entries.get(key).filter(|entry| entry.needs_count()) else { return false };
         let source = entry.source.clone();
         drop(state);
         let arrived = source.count_arrivals().arrived;
@@ -74,7 +74,7 @@ impl Callbacks for Notifier {
 
     fn forget(&self, id: CallbackId, registry: &Registry) {
         let mut state = self.state.lock();
-        let gone = state.entries.remove(&id.key);
+        let gone = state.entries.remove(id.key);
         if gone.is_some() {
             state.update_doorbell(registry, id.slot);
         }
@@ -91,6 +91,7 @@ impl Callbacks for Notifier {
         }
         let is_first = !state.has_event_waiter;
         state.has_event_waiter = true;
+        state.recheck(id.slot);
         drop(state);
         if is_first {
             // This thread found the arrivals by polling, so the notifier's thread may not have been woken for them.
@@ -106,23 +107,27 @@ impl Callbacks for Notifier {
 
     /// Runs the message callback of `to` in the sending thread. Returns false if the callback thread has to be woken.
     fn call_for(&self, registry: &Registry, to: SlotId) -> bool {
+        let mut state = self.state.lock();
         if registry.turns().is_in_lock_step() {
             // In a lock-step run the callback thread makes all calls, in the order that the run chooses.
+            state.recheck(to);
             return false;
         }
-        let mut state = self.state.lock();
         let mut messages = None;
         let mut has_event_callbacks = false;
         for entry in state.triggered_by_messages(to) {
-            match entry.kind {
+            match entry.id.kind {
                 CallbackKind::Messages => messages = Some(entry.source.clone()),
                 CallbackKind::StreamState | CallbackKind::Peers => has_event_callbacks = true,
             }
         }
+        if has_event_callbacks {
+            state.recheck(to);
+        }
         let Some(source) = messages else { return !has_event_callbacks };
         // Defer to the callback thread if a call is running, or if this call would overtake a deferred one.
         if state.busy.is_some() || state.deferred != state.caught_up {
-            state.deferred += 1;
+            state.defer(to);
             return false;
         }
         let key = first_key(to);
@@ -134,10 +139,13 @@ impl Callbacks for Notifier {
         drop(source);
         // `None`: another thread holds the entity's lock, so the callback thread has to count.
         if counted.is_none() {
-            self.state.lock().deferred += 1;
+            self.state.lock().defer(to);
         }
         let (arrived, needs_polling) =
             counted.map_or((0, true), |(count, needs_polling)| (count.arrived, needs_polling));
+        if needs_polling {
+            self.state.lock().recheck(to);
+        }
         if self.begin_call(key, arrived).is_some_and(|due| self.call(due)) {
             registry.doorbell().wake();
         }

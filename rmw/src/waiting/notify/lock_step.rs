@@ -7,8 +7,9 @@ use std::time::Instant;
 use shoal_registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
 
+use super::entries::first_key;
 use super::notifier::Notifier;
-use super::state::{DueCall, first_key};
+use super::state::DueCall;
 use crate::domain::callbacks::interface::{CallbackKey, CallbackKind};
 use crate::domain::lock_step::gate::{GateResult, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;
@@ -35,7 +36,7 @@ impl GatedCalls<'_> {
     /// Begins the call of one callback, if a call is due and no other thread is in a call.
     fn begin(&self, key: CallbackKey) -> Option<DueCall> {
         let mut state = self.notifier.state.lock();
-        let entry = state.entries.get(&key).filter(|entry| entry.callback.is_some() && state.busy.is_none())?;
+        let entry = state.entries.get(key).filter(|entry| entry.callback.is_some() && state.busy.is_none())?;
         let source = entry.source.clone();
         // This sets `busy`, which keeps other threads out while this one counts the arrivals without the lock.
         state.begin_count(key);
@@ -63,8 +64,8 @@ impl Waiter for GatedCalls<'_> {
     fn interest(&self) -> Awaited {
         let state = self.notifier.state.lock();
         let entries =
-            state.entries.values().filter(|entry| entry.kind == CallbackKind::Messages && entry.callback.is_some());
-        let endpoints = entries.map(|entry| (entry.slot, entry.source.queue_depth())).collect();
+            state.entries.iter().filter(|entry| entry.id.kind == CallbackKind::Messages && entry.callback.is_some());
+        let endpoints = entries.map(|entry| (entry.id.slot, entry.source.queue_depth())).collect();
         Awaited { endpoints, calls_back: true, ..Awaited::default() }
     }
 
@@ -80,8 +81,8 @@ impl Waiter for GatedCalls<'_> {
             return self.begin(first_key(endpoint?));
         }
         let state = self.notifier.state.lock();
-        let events = state.entries.iter().filter(|(_, entry)| entry.kind != CallbackKind::Messages);
-        let keys: Vec<CallbackKey> = events.map(|(key, _)| *key).collect();
+        let events = state.entries.iter().filter(|entry| entry.id.kind != CallbackKind::Messages);
+        let keys: Vec<CallbackKey> = events.map(|entry| entry.id.key).collect();
         drop(state);
         keys.into_iter().find_map(|key| self.begin(key))
     }

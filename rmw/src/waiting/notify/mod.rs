@@ -15,14 +15,19 @@
 //! by their entries in the queue's table, because they pass from one consumer to the next without marks: an item counts
 //! each time that it is free to take after another claim.
 //!
-//! Order. The thread counts all entries in a round, and then makes the calls in the order of sending (`call_queue.rs`).
+//! Order. The thread counts the entries in a round, and then makes the calls in the order of sending (`call_queue.rs`).
 //!
-//! Idle entities. The thread does not count a reader that has no marks and whose total was reported, nor an event for
-//! incompatible peers while the peers are unchanged. It finds that out without their locks.
+//! Idle entities. A round checks only some *groups* of endpoints (`entries.rs`): those whose bit a sender has set in the
+//! context's [ready mask](shoal_shm::unread::ReadyMask), those that a thread of this context has asked for, and those
+//! with an entry that [needs polling](crate::domain::callbacks::interface::ThreadCount::needs_polling). After a change
+//! of the graph it checks all groups. Within a group, the thread does not count a reader that has no marks and whose
+//! total was reported, nor an event for incompatible peers while the peers are unchanged. It finds that out without
+//! their locks.
 //!
 //! Why no arrival is missed. The notifier's thread arms its doorbell, executes a fence, checks for arrivals, and sleeps
 //! on the armed value, as a wait does (`wait.rs`). A writer sets its mark, executes a fence, and rings the doorbells
-//! that are registered at the reader. These include the thread's doorbell as long as a callback needs it. If the
+//! that are registered at the reader. These include the thread's doorbell as long as a callback needs it. Before the
+//! writer rings that doorbell, it sets the reader's bit in the ready mask, and executes a second fence. If the
 //! writer's fence comes first, the thread finds the mark, or finds that another thread took the mark. That other thread
 //! held the reader's lock, and counted the arrival before it cleared the mark or released the lock. If the thread's
 //! fence comes first, the writer finds the thread parked and rings. So a thread that takes messages need not inform the
@@ -61,6 +66,7 @@
 
 mod call_queue;
 mod callbacks;
+mod entries;
 mod lock_step;
 mod notifier;
 mod state;

@@ -83,22 +83,15 @@ impl Notifier {
         self.changed.notify_all();
     }
 
-    /// Ends the counting of arrivals for the callback in `busy`, and lets other threads continue. Returns whether a
-    /// call is due.
-    pub(super) fn end_count(&self, key: CallbackKey, arrived: u64) -> bool {
-        let mut state = self.state.lock();
-        let is_due = state.is_due(key, arrived);
-        state.busy = None;
-        drop(state);
-        self.changed.notify_all();
-        is_due
-    }
-
-    /// Like [`end_count`](Self::end_count), but if a call is due, `busy` then records that call, which is returned.
+    /// Ends the counting of arrivals for the callback in `busy`. If a call is due, `busy` then records that call, which
+    /// is returned. Otherwise other threads may continue.
     pub(super) fn begin_call(&self, key: CallbackKey, arrived: u64) -> Option<DueCall> {
-        let due = self.state.lock().begin(key, arrived);
+        let mut state = self.state.lock();
+        let due = state.begin(key, arrived);
         if due.is_none() {
-            self.end_count(key, arrived);
+            state.busy = None;
+            drop(state);
+            self.changed.notify_all();
         }
         due
     }

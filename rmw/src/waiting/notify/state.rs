@@ -3,29 +3,30 @@
 //! An arrival is a message or an event. A thread first *counts* an entry's arrivals, and then calls the callback with
 //! the number of unreported ones. Only one thread at a time does either, and `State::busy` records which.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::ThreadId;
 
-use shoal_registry::{KnownCell, Registry, SlotId};
+use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicBool, Ordering};
-use shoal_shm::unread;
+use shoal_shm::unread::{Groups, group_of};
 
 use super::call_queue::Call;
-use crate::domain::callbacks::interface::{
-    ArrivalCount, Callback, CallbackId, CallbackKey, CallbackKind, Countable, NewCallback,
-};
+use super::entries::{Entries, Entry, first_key};
+use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackId, CallbackKey, CallbackKind, NewCallback};
 
-/// The first key of an endpoint, which is the key of its message callback. Keys are
-/// `{slot index of the endpoint | which callback}`, so the keys of one endpoint are adjacent.
-pub(super) fn first_key(slot: SlotId) -> CallbackKey {
-    u64::from(slot.index) << 32
+fn this_thread() -> ThreadId {
+    thread_local! {
+        static ID: ThreadId = std::thread::current().id();
+    }
+    ID.with(|id| *id)
 }
 
 #[derive(Default)]
 pub(super) struct State {
-    pub(super) entries: BTreeMap<CallbackKey, Entry>,
+    pub(super) entries: Entries,
+    /// The groups that the callback thread has to check, besides those in the ready mask.
+    pub(super) unchecked: Groups,
     last_key_suffix: u32,
     /// Each call of `set`, which installs or clears a callback, gets the next serial number.
     pub(super) last_serial: u64,
@@ -43,33 +44,6 @@ pub(super) struct State {
     /// Whether a thread waits to report an event until the event's callback has run, and has to be woken after that
     /// call.
     pub(super) has_event_waiter: bool,
-}
-
-pub(super) struct Entry {
-    pub(super) source: Arc<dyn Countable>,
-    pub(super) callback: Option<Callback>,
-    pub(super) slot: SlotId,
-    pub(super) kind: CallbackKind,
-    /// The serial number of the `set` call that installed or cleared the current callback.
-    pub(super) serial: u64,
-    /// How many arrivals were reported, or were already consumed before there was a callback.
-    pub(super) reported: u64,
-}
-
-impl Entry {
-    /// Whether a count could find something to report.
-    pub(super) fn needs_count(&self) -> bool {
-        self.callback.is_some() && self.source.total_if_idle().is_none_or(|total| total > self.reported)
-    }
-
-    /// Whether this is the message callback of a reader with unread samples. That is quicker to find out than
-    /// [`needs_count`](Self::needs_count).
-    pub(super) fn has_unread(&self, registry: &Registry) -> bool {
-        let cell = || registry.slot_words().cell(KnownCell::new(self.slot.index));
-        self.kind == CallbackKind::Messages
-            && unread::classes(cell().pending(), cell().draining()) != 0
-            && self.callback.is_some()
-    }
 }
 
 /// The entry for which a thread is counting new messages or events, or running the callback.
@@ -98,7 +72,7 @@ impl State {
 
     /// Whether the calling thread is the notifier's, or is in a call.
     pub(super) fn is_notifier_or_busy_thread(&self) -> bool {
-        let this = std::thread::current().id();
+        let this = this_thread();
         self.thread == Some(this) || self.busy.is_some_and(|busy| busy.thread == this)
     }
 
@@ -108,9 +82,21 @@ impl State {
 
     /// The callbacks of an endpoint that an arriving message may make due.
     pub(super) fn triggered_by_messages(&self, slot: SlotId) -> impl Iterator<Item = &Entry> {
-        let entries =
-            self.entries.range(first_key(slot)..=first_key(slot) | CallbackKey::from(u32::MAX)).map(|(_, entry)| entry);
-        entries.filter(|entry| entry.callback.is_some() && entry.kind != CallbackKind::Peers)
+        let entries = self.entries.of_group(group_of(slot.index)).iter();
+        entries.filter(move |entry| {
+            entry.id.slot.index == slot.index && entry.callback.is_some() && entry.id.kind != CallbackKind::Peers
+        })
+    }
+
+    /// Makes the callback thread check an endpoint in its next round.
+    pub(super) fn recheck(&mut self, slot: SlotId) {
+        self.unchecked.insert(group_of(slot.index));
+    }
+
+    /// Leaves the call for a message that this context has sent to itself to the callback thread.
+    pub(super) fn defer(&mut self, to: SlotId) {
+        self.deferred += 1;
+        self.recheck(to);
     }
 
     /// Makes senders to an endpoint wake the callback thread if a callback of the endpoint needs that, and not wake it
@@ -124,12 +110,12 @@ impl State {
 
     /// Records that this thread is counting the arrivals (messages or events) of an entry.
     pub(super) fn begin_count(&mut self, key: CallbackKey) {
-        self.busy = Some(Busy { key, call: None, thread: std::thread::current().id() });
+        self.busy = Some(Busy { key, call: None, thread: this_thread() });
     }
 
     /// Whether an entry that was just counted has something to report to its current callback.
     pub(super) fn is_due(&self, key: CallbackKey, arrived: u64) -> bool {
-        let entry = self.entries.get(&key).filter(|entry| entry.callback.is_some());
+        let entry = self.entries.get(key).filter(|entry| entry.callback.is_some());
         !self.is_muted.load(Ordering::Relaxed) && entry.is_some_and(|entry| arrived > entry.reported)
     }
 
@@ -138,17 +124,17 @@ impl State {
         if !self.is_due(key, arrived) {
             return None;
         }
-        let entry = self.entries.get_mut(&key)?;
+        let entry = self.entries.get_mut(key)?;
         let callback = entry.callback.clone()?;
         let count = arrived - entry.reported;
         entry.reported = arrived;
-        self.busy = Some(Busy { key, call: Some(entry.serial), thread: std::thread::current().id() });
+        self.busy = Some(Busy { key, call: Some(entry.serial), thread: this_thread() });
         Some(DueCall { callback, count: usize::try_from(count).unwrap_or(usize::MAX) })
     }
 
     /// Like [`begin`](Self::begin), for a call from the call queue. The key may belong to another entity by now.
     pub(super) fn begin_if_still_set(&mut self, call: Call) -> Option<DueCall> {
-        self.entries.get(&call.key).filter(|entry| entry.serial == call.serial)?;
+        self.entries.get(call.key).filter(|entry| entry.serial == call.serial)?;
         self.begin(call.key, call.total)
     }
 
@@ -163,12 +149,13 @@ impl State {
     ) -> Option<Callback> {
         let gone = arrivals.arrived.saturating_sub(arrivals.available);
         let Some((callback, source)) = new else {
-            let entry = self.entries.get_mut(&id.key)?;
+            let entry = self.entries.get_mut(id.key)?;
             entry.serial = serial;
             return entry.callback.take();
         };
-        let fresh = || Entry { source, callback: None, slot: id.slot, kind: id.kind, serial, reported: gone };
-        let entry = self.entries.entry(id.key).or_insert_with(fresh);
+        self.recheck(id.slot);
+        let fresh = || Entry { id, source, callback: None, serial, reported: gone };
+        let entry = self.entries.get_or_insert_with(id.key, fresh);
         if entry.callback.is_none() {
             entry.reported = entry.reported.max(gone);
         }

@@ -1,7 +1,9 @@
 //! Reads a message in plain CDR (XCDR1), in either byte order. The bytes and the definition may both be damaged.
 
+use super::FieldSelection;
+use super::types::{Member, Types};
 use super::value::{Array, DecodeError, Elements, NumberFormat, Value};
-use shoal_message::{CdrCursor, Container, Element, Field, MAX_NESTING, PLACEHOLDER, Scalar, TypeModel};
+use shoal_message::{CdrCursor, Container, Element, Field, MAX_NESTING, PLACEHOLDER, Scalar};
 
 /// Writers pad a message to a multiple of 4 or 8 bytes. More bytes after the last field mean that the definition is wrong.
 const MAX_PADDING: usize = 7;
@@ -32,12 +34,15 @@ impl From<String> for Fault {
 
 type Result<T> = std::result::Result<T, Fault>;
 
-pub(super) fn decode<'a>(model: &'a TypeModel, message: &'a [u8]) -> std::result::Result<Value<'a>, DecodeError> {
-    read(model, message).map_err(|fault| match fault {
-        Fault::Invalid(reason) => DecodeError::Malformed { type_name: model.name().to_owned(), reason },
-        Fault::TooLarge => {
-            DecodeError::TooLarge { type_name: model.name().to_owned(), megabytes: allowance(message) >> 20 }
-        }
+pub(super) fn decode<'a>(
+    types: &'a Types,
+    message: &'a [u8],
+    selection: FieldSelection<'_>,
+) -> std::result::Result<Value<'a>, DecodeError> {
+    let type_name = || types.model.name().to_owned();
+    read(types, message, selection).map_err(|fault| match fault {
+        Fault::Invalid(reason) => DecodeError::Malformed { type_name: type_name(), reason },
+        Fault::TooLarge => DecodeError::TooLarge { type_name: type_name(), megabytes: allowance(message) >> 20 },
     })
 }
 
@@ -45,12 +50,13 @@ fn allowance(message: &[u8]) -> usize {
     message.len().saturating_mul(MEMORY_PER_BYTE).saturating_add(BASE_MEMORY)
 }
 
-fn read<'a>(model: &'a TypeModel, message: &'a [u8]) -> Result<Value<'a>> {
+fn read<'a>(types: &'a Types, message: &'a [u8], selection: FieldSelection<'_>) -> Result<Value<'a>> {
     let Some(cursor) = CdrCursor::of_message(message) else {
         return Err(Fault::Invalid("it does not begin with the header of plain CDR".into()));
     };
-    let mut reader = ValueReader { model, cursor, slack: MAX_PADDING, memory: allowance(message) };
-    let value = reader.message(model.name(), 0)?;
+    let mut reader =
+        ValueReader { types, selection, names: Vec::new(), cursor, slack: MAX_PADDING, memory: allowance(message) };
+    let value = reader.message(Types::ROOT)?;
     let extra = reader.cursor.remaining();
     if extra > reader.slack {
         return Err(format!("{extra} bytes follow its last field").into());
@@ -58,8 +64,11 @@ fn read<'a>(model: &'a TypeModel, message: &'a [u8]) -> Result<Value<'a>> {
     Ok(value)
 }
 
-struct ValueReader<'a> {
-    model: &'a TypeModel,
+struct ValueReader<'a, 's> {
+    types: &'a Types,
+    selection: FieldSelection<'s>,
+    /// The names that lead to the field which is being read.
+    names: Vec<&'a str>,
     cursor: CdrCursor<'a>,
     /// How many bytes may follow the last field.
     slack: usize,
@@ -67,54 +76,97 @@ struct ValueReader<'a> {
     memory: usize,
 }
 
-impl<'a> ValueReader<'a> {
-    fn message(&mut self, type_name: &str, depth: usize) -> Result<Value<'a>> {
-        if depth > MAX_NESTING {
-            return Err(format!("its types are nested more than {MAX_NESTING} deep").into());
-        }
-        let mut fields = Vec::with_capacity(self.model.fields(type_name).len());
-        for field in self.model.fields(type_name) {
+impl<'a> ValueReader<'a, '_> {
+    fn message(&mut self, type_index: usize) -> Result<Value<'a>> {
+        let depth = self.names.len();
+        let members = self.members(type_index, depth)?;
+        let mut fields = Vec::with_capacity(members.len());
+        for member in members {
+            let name = member.field.name.as_str();
             // Some writers of bags leave out the one byte of a message without fields.
-            if field.name == PLACEHOLDER && depth == 0 && self.cursor.remaining() == 0 {
+            if name == PLACEHOLDER && depth == 0 && self.cursor.remaining() == 0 {
                 break;
             }
             // Also charge for the name and the indentation, because a printed message repeats them for each element.
-            self.charge(size_of::<(&str, Value<'_>)>() + field.name.len() + 2 * depth)?;
-            let value = self.field(field, depth)?;
-            if field.name != PLACEHOLDER {
-                fields.push((field.name.as_str(), value));
+            self.charge(size_of::<(&str, Value<'_>)>() + name.len() + 2 * depth)?;
+            self.names.push(name);
+            let value = self.field(member)?;
+            self.names.pop();
+            if name != PLACEHOLDER {
+                fields.push((name, value));
             }
         }
         Ok(Value::Message(fields))
     }
 
-    fn field(&mut self, field: &Field, depth: usize) -> Result<Value<'a>> {
-        if field.ty.element == Element::Scalar(Scalar::LongDouble) {
-            return Err(format!("the field {} is a long double, which is not supported", field.name).into());
+    fn members(&self, type_index: usize, depth: usize) -> Result<&'a [Member]> {
+        if depth > MAX_NESTING {
+            return Err(format!("its types are nested more than {MAX_NESTING} deep").into());
         }
-        let count = match field.ty.container {
-            Container::Single => return self.element(field, depth),
-            // Refusing empty arrays ensures that every element takes at least a byte, which bounds the work.
-            Container::Array(0) => return Err(format!("the array {} has no elements", field.name).into()),
-            container => self.cursor.count(container).ok_or_else(|| ends_inside(field))?,
-        };
+        Ok(self.types.members(type_index))
+    }
+
+    fn field(&mut self, member: &Member) -> Result<Value<'a>> {
+        let field = &member.field;
+        let count = self.count(field)?;
+        if field.ty.container == Container::Single {
+            return self.element(member);
+        }
         if let Element::Scalar(scalar) = field.ty.element {
-            if count == 0 && scalar.width() == 8 {
-                self.slack += MAX_OVERESTIMATE;
-            }
-            let bytes = self.cursor.take(count, scalar.width()).ok_or_else(|| ends_inside(field))?;
             let format = NumberFormat { scalar, order: self.cursor.order() };
-            return Ok(Value::Array(Array(Elements::Numbers(format, bytes))));
+            return Ok(Value::Array(Array(Elements::Numbers(format, self.numbers(field, scalar, count)?))));
         }
-        if count > self.cursor.remaining() {
-            return Err(ends_inside(field));
+        let wanted = self.selection.wanted_elements(&self.names).min(count);
+        self.charge(wanted.saturating_mul(size_of::<Value<'_>>()))?;
+        let mut first = Vec::with_capacity(wanted);
+        for _ in 0..wanted {
+            first.push(self.element(member)?);
         }
-        self.charge(count.saturating_mul(size_of::<Value<'_>>()))?;
-        let mut elements = Vec::with_capacity(count);
+        self.skip(member, count - wanted, self.names.len())?;
+        Ok(Value::Array(Array(Elements::Decoded { first, len: count })))
+    }
+
+    /// The number of elements of the field that begins here.
+    #[inline]
+    fn count(&mut self, field: &Field) -> Result<usize> {
+        match (&field.ty.element, field.ty.container) {
+            (Element::Scalar(Scalar::LongDouble), _) => {
+                Err(format!("the field {} is a long double, which is not supported", field.name).into())
+            }
+            // Refusing empty arrays ensures that every element takes at least a byte, which bounds the work.
+            (_, Container::Array(0)) => Err(format!("the array {} has no elements", field.name).into()),
+            (_, Container::Single) => Ok(1),
+            (_, container) => {
+                let count = self.cursor.count(container).filter(|count| *count <= self.cursor.remaining());
+                count.ok_or_else(|| ends_inside(field))
+            }
+        }
+    }
+
+    #[inline]
+    fn numbers(&mut self, field: &Field, scalar: Scalar, count: usize) -> Result<&'a [u8]> {
+        if count == 0 && scalar.width() == 8 {
+            self.slack += MAX_OVERESTIMATE;
+        }
+        self.cursor.take(count, scalar.width()).ok_or_else(|| ends_inside(field))
+    }
+
+    /// Checks `count` elements of a field as [`element`](Self::element) would, but makes no values of them.
+    fn skip(&mut self, member: &Member, count: usize, depth: usize) -> Result<()> {
         for _ in 0..count {
-            elements.push(self.element(field, depth)?);
+            if member.field.ty.nested().is_none() {
+                self.element(member)?;
+                continue;
+            }
+            for inner in self.members(member.nested, depth)? {
+                let count = self.count(&inner.field)?;
+                match inner.field.ty.element {
+                    Element::Scalar(scalar) => _ = self.numbers(&inner.field, scalar, count)?,
+                    _ => self.skip(inner, count, depth + 1)?,
+                }
+            }
         }
-        Ok(Value::Array(Array(Elements::Decoded(elements))))
+        Ok(())
     }
 
     fn charge(&mut self, bytes: usize) -> Result<()> {
@@ -122,9 +174,9 @@ impl<'a> ValueReader<'a> {
         Ok(())
     }
 
-    fn element(&mut self, field: &Field, depth: usize) -> Result<Value<'a>> {
-        let value = match &field.ty.element {
-            Element::Message(nested) => return self.message(nested, depth + 1),
+    fn element(&mut self, member: &Member) -> Result<Value<'a>> {
+        let value = match &member.field.ty.element {
+            Element::Message(_) => return self.message(member.nested),
             Element::Scalar(scalar) => self.cursor.number(*scalar).map(Value::from),
             Element::String { .. } => self.cursor.string().map(|text| Value::Text(text.into())),
             Element::WString { .. } => {
@@ -132,10 +184,11 @@ impl<'a> ValueReader<'a> {
                 self.cursor.wide_string().map(Value::Text)
             }
         };
-        value.ok_or_else(|| ends_inside(field))
+        value.ok_or_else(|| ends_inside(&member.field))
     }
 }
 
+#[cold]
 fn ends_inside(field: &Field) -> Fault {
     Fault::Invalid(format!("it ends inside the field {}", field.name))
 }
@@ -145,11 +198,19 @@ mod tests {
     use super::*;
     use shoal_message::msg::parse_definition;
 
+    fn types_of(definition: &str) -> Types {
+        Types::new(parse_definition("a/msg/B", definition).expect("a type"))
+    }
+
     fn decoded(definition: &str, message: &[u8]) -> std::result::Result<String, String> {
-        let model = parse_definition("a/msg/B", definition).expect("a type");
-        let Value::Message(fields) = decode(&model, message).map_err(|error| error.to_string())? else {
-            panic!("no message")
-        };
+        let types = types_of(definition);
+        let whole = decode(&types, message, FieldSelection::ALL).map_err(|error| error.to_string());
+        // Skipping the elements of arrays finds the same faults as decoding them.
+        let skipped = decode(&types, message, FieldSelection { fields: &[], max_elements: 0 });
+        if !whole.as_ref().is_err_and(|reason| reason.contains(" MB")) {
+            assert_eq!(skipped.err().map(|error| error.to_string()), whole.clone().err(), "{definition}");
+        }
+        let Value::Message(fields) = whole? else { panic!("no message") };
         Ok(fields.iter().map(|(name, value)| format!("{name}={value:?} ")).collect())
     }
 
@@ -192,9 +253,25 @@ mod tests {
             assert!(decoded(&definition, &array(100, 1)).is_ok());
             assert!(decoded(&definition, &array(300_000, 1)).is_err_and(|reason| reason.contains("more than 41 MB")));
         }
-        let points =
-            parse_definition("a/msg/B", "P[] points\nMSG: a/P\nfloat32 x\nfloat32 y\nfloat32 z").expect("a type");
-        assert!(read(&points, &array(500_000, 12)).is_ok());
+        let points = types_of("P[] points\nMSG: a/P\nfloat32 x\nfloat32 y\nfloat32 z");
+        assert!(read(&points, &array(500_000, 12), FieldSelection::ALL).is_ok());
+    }
+
+    #[test]
+    fn only_the_selected_elements_of_arrays_become_values() {
+        let types = types_of("P[3] first\nP[3] second\nuint8 last\nMSG: a/P\nuint8 x");
+        let message = [0, 1, 0, 0, 1, 2, 3, 4, 5, 6, 7];
+        for (field, max_elements, expected) in
+            [("last", 9, [0, 0]), ("second", 2, [0, 2]), ("second", 9, [0, 3]), ("first[1].x", 0, [2, 0])]
+        {
+            let fields = &[field.parse().expect("a path")];
+            let value = decode(&types, &message, FieldSelection { fields, max_elements }).expect("a valid message");
+            let Value::Message(fields) = value else { panic!("no message") };
+            let [(_, Value::Array(first)), (_, Value::Array(second)), (_, Value::Integer(7))] = &fields[..] else {
+                panic!("{fields:?}")
+            };
+            assert_eq!([first, second].map(|array| (array.iter().count(), array.len())), expected.map(|it| (it, 3)));
+        }
     }
 
     #[test]
@@ -203,6 +280,8 @@ mod tests {
             ("string[] a", &[0, 1, 0, 0, 0xff, 0xff, 0xff, 0xff][..], "ends inside the field a"),
             ("float64[18446744073709551615] a", &[0, 1, 0, 0], "ends inside the field a"),
             ("B again", &[0, 1, 0, 0], "nested more than"),
+            ("B[1] again", &[0, 1, 0, 0, 0], "nested more than"),
+            ("P[2] a\nMSG: a/P\nint16 x", &[0, 1, 0, 0, 1, 0, 2], "ends inside the field x"),
             ("int8[0] a", &[0, 1, 0, 0], "has no elements"),
             ("int8 a", &[0, 1, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9], "8 bytes follow"),
             ("int8 a", &[0, 7, 0, 0, 1], "plain CDR"),

@@ -3,30 +3,60 @@
 //! Start at [`Decoder`], which turns the bytes of a message into a [`Value`].
 
 mod cdr;
+mod types;
 pub(crate) mod value;
 
-use crate::topic::{installed, types};
+use crate::topic::installed;
+use crate::topic::types::{is_hash_of, recorded, recorded_model};
 use mcap::Channel;
 use shoal_message::{FieldPath, Segment, TypeHash, TypeModel};
 use std::collections::HashMap;
 use std::sync::Arc;
+use types::Types;
 use value::{DecodeError, Value};
 
 /// Decodes the messages of one type.
 #[derive(Clone, Debug)]
 pub struct Decoder {
-    model: TypeModel,
+    types: Types,
+    hash: TypeHash,
+}
+
+/// The parts of a message that a caller needs. Of an array of messages or strings, only the elements up to the last
+/// needed one become values. The others are only checked.
+#[derive(Clone, Copy)]
+pub struct FieldSelection<'a> {
+    /// The needed fields. Empty: all.
+    pub fields: &'a [FieldPath],
+    /// How many elements are needed of each array in those fields.
+    pub max_elements: usize,
+}
+
+impl FieldSelection<'_> {
+    const ALL: FieldSelection<'static> = FieldSelection { fields: &[], max_elements: usize::MAX };
+
+    /// How many elements are needed of the array that `names` lead to.
+    fn wanted_elements(self, names: &[&str]) -> usize {
+        let wanted_for = |path: &FieldPath| {
+            if path.segments().zip(names).any(|(segment, name)| segment.name != *name) {
+                return 0;
+            }
+            let index = path.segments().nth(names.len() - 1).and_then(|segment| segment.index);
+            index.map_or(self.max_elements, |index| index.saturating_add(1))
+        };
+        self.fields.iter().map(wanted_for).max().unwrap_or(self.max_elements)
+    }
 }
 
 /// Keeps the decoders of each topic of a bag: one for each version of its type.
 #[derive(Default)]
-pub struct Decoders(HashMap<(String, Option<TypeHash>), ChannelDecoder>);
+pub struct Decoders(HashMap<String, Vec<ChannelDecoder>>);
 
 type ChannelDecoder = (Arc<Channel<'static>>, Result<Decoder, DecodeError>);
 
 /// The type hash of a channel's publishers, if the bag has it.
 pub(crate) fn recorded_hash(channel: &Channel<'_>) -> Option<TypeHash> {
-    types::recorded(channel.metadata.get("topic_type_hash")?)
+    recorded(channel.metadata.get("topic_type_hash")?)
 }
 
 impl Decoders {
@@ -35,15 +65,29 @@ impl Decoders {
     /// # Errors
     /// The messages are not in CDR, or there is no usable definition.
     pub fn get(&mut self, channel: &Arc<Channel<'static>>) -> Result<&Decoder, &DecodeError> {
-        let key = (channel.topic.clone(), recorded_hash(channel));
-        if self.0.get(&key).is_none_or(|(known, _)| known != channel) {
-            self.0.insert(key.clone(), (Arc::clone(channel), Decoder::for_channel(channel)));
-        }
-        self.0[&key].1.as_ref()
+        let versions = self.0.entry(channel.topic.clone()).or_default();
+        let at = versions.iter().position(|(known, _)| Arc::ptr_eq(known, channel)).unwrap_or_else(|| {
+            // The next file of a bag has new channels, mostly with the same content.
+            let hash = recorded_hash(channel);
+            let earlier = versions.extract_if(.., |(known, _)| recorded_hash(known) == hash).next();
+            let decoder = earlier.filter(|(known, _)| known == channel).map(|(_, decoder)| decoder);
+            versions.push((Arc::clone(channel), decoder.unwrap_or_else(|| Decoder::for_channel(channel))));
+            versions.len() - 1
+        });
+        versions[at].1.as_ref()
     }
 }
 
 impl Decoder {
+    fn new(model: TypeModel) -> Decoder {
+        Decoder { hash: model.hash(), types: Types::new(model) }
+    }
+
+    /// Whether both decoders have the same definition, and so make equal values of equal bytes.
+    pub(crate) fn has_definition_of(&self, other: &Decoder) -> bool {
+        self.hash == other.hash
+    }
+
     /// A decoder for a type from the packages in `AMENT_PREFIX_PATH`. `hash` is the publisher's type hash; its version
     /// is 0 if the hash is not known.
     ///
@@ -55,12 +99,12 @@ impl Decoder {
         let model = installed::model(&prefixes, type_name).ok_or_else(not_installed)?;
         if hash.is_known() && *hash != model.hash() {
             if let Some(model) = installed::model_with_hash(&prefixes, type_name, hash) {
-                return Ok(Decoder { model });
+                return Ok(Decoder::new(model));
             }
             let (used, installed) = (hash.to_string(), model.hash().to_string());
             return Err(DecodeError::OtherDefinition { type_name: type_name.to_owned(), used, installed });
         }
-        Ok(Decoder { model })
+        Ok(Decoder::new(model))
     }
 
     /// A decoder for a channel of a bag. It uses the bag's definition of the type, or else the installed definition.
@@ -75,11 +119,11 @@ impl Decoder {
         if !is_defined {
             return installed();
         }
-        let Some(model) = types::recorded_model(&schema.name, &schema.encoding, &schema.data) else {
+        let Some(model) = recorded_model(&schema.name, &schema.encoding, &schema.data) else {
             return installed();
         };
         // Other recorders store the definition that is installed for them, even if the publisher has another version.
-        if hash.is_some_and(|hash| !types::is_hash_of(&hash, &model, &schema.data)) {
+        if hash.is_some_and(|hash| !is_hash_of(&hash, &model, &schema.data)) {
             if let Ok(decoder) = installed() {
                 return Ok(decoder);
             }
@@ -90,7 +134,7 @@ impl Decoder {
                 schema.name
             );
         }
-        Ok(Decoder { model })
+        Ok(Decoder::new(model))
     }
 
     /// Decodes a message that begins with its encapsulation header. Arrays of numbers are not copied.
@@ -98,7 +142,19 @@ impl Decoder {
     /// # Errors
     /// The bytes are not a message of this type.
     pub fn decode<'a>(&'a self, message: &'a [u8]) -> Result<Value<'a>, DecodeError> {
-        cdr::decode(&self.model, message)
+        self.decode_selection(message, FieldSelection::ALL)
+    }
+
+    /// Like [`decode`](Self::decode), but faster for a caller that needs only a part of a long array of messages.
+    ///
+    /// # Errors
+    /// The bytes are not a message of this type.
+    pub fn decode_selection<'a>(
+        &'a self,
+        message: &'a [u8],
+        selection: FieldSelection<'_>,
+    ) -> Result<Value<'a>, DecodeError> {
+        cdr::decode(&self.types, message, selection)
     }
 
     /// Checks that the type has the fields that `path` names. Indices are not checked, because lengths vary.
@@ -106,9 +162,9 @@ impl Decoder {
     /// # Errors
     /// A field does not exist. The error lists the fields that do.
     pub fn check(&self, path: &FieldPath) -> Result<(), DecodeError> {
-        let mut owner = self.model.name();
+        let mut owner = self.types.model.name();
         for Segment { name, .. } in path.segments() {
-            let fields = self.model.fields(owner);
+            let fields = self.types.model.fields(owner);
             let Some(field) = fields.iter().find(|field| field.name == name) else {
                 let known = fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
                 let hint = if known.is_empty() {
@@ -116,7 +172,7 @@ impl Decoder {
                 } else {
                     format!("{owner} has {known}")
                 };
-                let type_name = self.model.name().to_owned();
+                let type_name = self.types.model.name().to_owned();
                 return Err(DecodeError::NoField { type_name, path: path.to_string(), hint });
             };
             owner = field.ty.nested().unwrap_or_default();

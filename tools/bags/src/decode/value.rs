@@ -52,7 +52,8 @@ pub struct Array<'a>(pub(super) Elements<'a>);
 pub(super) enum Elements<'a> {
     /// Numbers stay serialized until they are needed, because an image has millions.
     Numbers(NumberFormat, &'a [u8]),
-    Decoded(Vec<Value<'a>>),
+    /// `first` has all `len` elements, unless the caller has asked for fewer.
+    Decoded { first: Vec<Value<'a>>, len: usize },
 }
 
 impl<'a> Array<'a> {
@@ -60,7 +61,7 @@ impl<'a> Array<'a> {
     pub fn len(&self) -> usize {
         match &self.0 {
             Elements::Numbers(format, bytes) => bytes.len() / format.scalar.width(),
-            Elements::Decoded(values) => values.len(),
+            Elements::Decoded { len, .. } => *len,
         }
     }
 
@@ -83,7 +84,7 @@ impl<'a> Array<'a> {
     pub(crate) fn bytes(&self) -> Option<&'a [u8]> {
         match self.0 {
             Elements::Numbers(_, bytes) => Some(bytes),
-            Elements::Decoded(_) => None,
+            Elements::Decoded { .. } => None,
         }
     }
 
@@ -91,7 +92,7 @@ impl<'a> Array<'a> {
     pub(crate) fn decoded(&self) -> Option<&[Value<'a>]> {
         match &self.0 {
             Elements::Numbers(..) => None,
-            Elements::Decoded(values) => Some(values),
+            Elements::Decoded { first, .. } => Some(first),
         }
     }
 
@@ -101,13 +102,19 @@ impl<'a> Array<'a> {
             Elements::Numbers(NumberFormat { scalar, order }, bytes) => {
                 Some(Cow::Owned(order.number(*scalar, bytes.chunks(scalar.width()).nth(index)?)?.into()))
             }
-            Elements::Decoded(values) => values.get(index).map(Cow::Borrowed),
+            Elements::Decoded { first, .. } => first.get(index).map(Cow::Borrowed),
         }
     }
 
-    /// All elements.
+    /// All elements that were decoded.
     pub fn iter(&self) -> impl Iterator<Item = Cow<'_, Value<'a>>> {
-        (0..self.len()).filter_map(|index| self.get(index))
+        (0..).map_while(|index| self.get(index))
+    }
+
+    /// The elements, if they are unsigned bytes, as in an image.
+    pub fn unsigned_bytes(&self) -> Option<&'a [u8]> {
+        let Elements::Numbers(NumberFormat { scalar, .. }, bytes) = self.0 else { return None };
+        matches!(scalar, Scalar::Uint8 | Scalar::Byte | Scalar::Char).then_some(bytes)
     }
 
     /// Whether both arrays hold numbers with the same bytes. This is much faster than comparing the elements.

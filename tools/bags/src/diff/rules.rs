@@ -108,6 +108,17 @@ impl Rules {
         limit
     }
 
+    /// Whether each rule has matched a field.
+    pub(super) fn have_all_applied(&self) -> bool {
+        self.ignored.iter().all(|(_, is_used)| is_used.get())
+            && self.named.iter().all(|(.., is_used)| is_used.get())
+            && !self.is_general_unused()
+    }
+
+    fn is_general_unused(&self) -> bool {
+        matches!(self.general, Limit::General(_)) && !self.has_met_floats.get()
+    }
+
     /// A warning for each rule that matched no field of any compared message.
     pub(super) fn without_effect(&self) -> Vec<String> {
         let ignored = self.ignored.iter().map(|(field, is_used)| ("--ignore", field, is_used));
@@ -116,7 +127,7 @@ impl Rules {
         for (option, field, _) in ignored.chain(named).filter(|(_, _, is_used)| !is_used.get()) {
             notes.push(format!("{option} {} had no effect: no compared message has that field", field.argument));
         }
-        if matches!(self.general, Limit::General(_)) && !self.has_met_floats.get() {
+        if self.is_general_unused() {
             notes.push(
                 "--tolerance has no effect: no float was compared with it; for integers, name their field".into(),
             );

@@ -89,6 +89,11 @@ impl<'a> TopicDiff<'a> {
                 return Some(("(type hash)".into(), [a.to_string(), b.to_string()]));
             }
         }
+        let has_one_definition = || first.zip(second).is_none_or(|(first, second)| first.has_definition_of(second));
+        // Equal messages need decoding only to find out whether an option has an effect.
+        if self.rules.have_all_applied() && pair[0].data == pair[1].data && has_one_definition() {
+            return None;
+        }
         // If one bag has no definition, use that of the other: Humble's SQLite bags lack them, but MCAP conversions do
         // not.
         let a = first.or(second).and_then(|decoder| decoder.decode(&pair[0].data).ok());

@@ -2,8 +2,11 @@
 //! one line.
 
 use super::escape::{is_control, plain_json};
-use shoal_bags::Value;
+use shoal_bags::{Array, Value};
 use std::fmt::Write;
+
+/// From this length on, an array of bytes is worth the table of [`write_bytes`].
+const MANY_BYTES: usize = 4096;
 
 /// Which parts of a message are left out.
 #[derive(Clone, Copy)]
@@ -39,30 +42,50 @@ impl Shortening {
                 }
             }
             Value::Array(array) if self.is_block(value) => {
-                for (position, element) in array.iter().enumerate().take(self.max_length.saturating_add(1)) {
+                for (position, element) in array.iter().enumerate().take(self.max_length) {
                     begin_line(out, position);
                     out.push_str("- ");
-                    if position < self.max_length {
-                        self.write_yaml(out, &element, indent + 2)
-                    } else {
-                        out.push_str("'...'\n")
-                    }
+                    self.write_yaml(out, &element, indent + 2);
+                }
+                if array.len() > self.max_length {
+                    begin_line(out, self.max_length);
+                    out.push_str("- '...'\n");
                 }
             }
             Value::Array(array) if !self.hides_arrays => {
-                let numbers = array.iter().take(self.max_length).map(|number| self.inline(&number));
-                let cut = (array.len() > self.max_length).then(|| "'...'".to_owned());
-                out.push('[');
-                for (position, text) in numbers.chain(cut).enumerate() {
-                    out.push_str(if position > 0 { ", " } else { "" });
-                    out.push_str(&text);
-                }
-                out.push_str("]\n");
+                self.write_list(out, array, ", ", "'...'", |out, number| self.write_inline(out, number));
+                out.push('\n');
             }
             _ => {
                 let _ = writeln!(out, "{}", self.inline(value));
             }
         }
+    }
+
+    /// Writes an array in brackets. `cut` stands for the elements that are left out.
+    fn write_list(
+        self,
+        out: &mut String,
+        array: &Array<'_>,
+        separator: &str,
+        cut: &str,
+        write: impl Fn(&mut String, &Value<'_>),
+    ) {
+        out.push('[');
+        if let Some(bytes) = array.unsigned_bytes().filter(|bytes| bytes.len().min(self.max_length) >= MANY_BYTES) {
+            write_bytes(out, &bytes[..bytes.len().min(self.max_length)], separator);
+        } else {
+            for element in array.iter().take(self.max_length) {
+                write(out, &element);
+                out.push_str(separator);
+            }
+        }
+        if array.len() > self.max_length {
+            out.push_str(cut);
+        } else if !array.is_empty() {
+            out.truncate(out.len() - separator.len());
+        }
+        out.push(']');
     }
 
     /// Whether the value takes lines of its own.
@@ -71,6 +94,13 @@ impl Shortening {
             Value::Message(fields) => !fields.is_empty(),
             Value::Array(array) => !array.is_empty() && !array.has_numbers() && !self.hides_arrays,
             _ => false,
+        }
+    }
+
+    fn write_inline(self, out: &mut String, value: &Value<'_>) {
+        match value {
+            Value::Integer(number) => out.push_str(itoa::Buffer::new().format(*number)),
+            other => out.push_str(&self.inline(other)),
         }
     }
 
@@ -90,26 +120,29 @@ impl Shortening {
 
     /// The value as one line of JSON. JSON has no numbers for NaN and infinity, so they become strings.
     pub fn json(self, value: &Value<'_>) -> String {
+        let mut out = String::new();
+        self.write_json(&mut out, value);
+        out
+    }
+
+    fn write_json(self, out: &mut String, value: &Value<'_>) {
         let quoted = |text: String| plain_json(&text.into());
         match value {
-            Value::Float(number) if !number.is_finite() => quoted(number.to_string().to_lowercase()),
-            Value::Text(bytes) => quoted(self.text(bytes)),
-            Value::Array(array) if self.hides_arrays => quoted(format!("<length: {}>", array.len())),
-            Value::Array(array) => {
-                let mut out = String::new();
-                for element in array.iter().take(self.max_length) {
-                    out += &self.json(&element);
-                    out.push(',');
-                }
-                out += if array.len() > self.max_length { "\"...\"" } else { "" };
-                format!("[{}]", out.trim_end_matches(','))
-            }
+            Value::Float(number) if !number.is_finite() => out.push_str(&quoted(number.to_string().to_lowercase())),
+            Value::Text(bytes) => out.push_str(&quoted(self.text(bytes))),
+            Value::Array(array) if self.hides_arrays => out.push_str(&quoted(format!("<length: {}>", array.len()))),
+            Value::Array(array) => self.write_list(out, array, ",", "\"...\"", |out, it| self.write_json(out, it)),
             Value::Message(fields) => {
-                let field =
-                    |(name, value): &(&str, Value<'_>)| format!("{}:{}", quoted((*name).into()), self.json(value));
-                format!("{{{}}}", fields.iter().map(field).collect::<Vec<_>>().join(","))
+                out.push('{');
+                for (position, (name, value)) in fields.iter().enumerate() {
+                    out.push_str(if position > 0 { "," } else { "" });
+                    out.push_str(&quoted((*name).into()));
+                    out.push(':');
+                    self.write_json(out, value);
+                }
+                out.push('}');
             }
-            Value::Bool(_) | Value::Integer(_) | Value::Float(_) => self.inline(value),
+            Value::Bool(_) | Value::Integer(_) | Value::Float(_) => self.write_inline(out, value),
         }
     }
 
@@ -119,6 +152,22 @@ impl Shortening {
             Some((cut, _)) => format!("{}...", &text[..cut]),
             None => text.into_owned(),
         }
+    }
+}
+
+/// Writes each byte as a number, followed by the separator. Copies of one size from a table are several times as fast as
+/// formatting millions of bytes.
+fn write_bytes(out: &mut String, bytes: &[u8], separator: &str) {
+    const WIDTH: usize = 8;
+    let entry = |byte| {
+        let text = format!("{byte}{separator}");
+        (format!("{text:WIDTH$}"), WIDTH - text.len())
+    };
+    let table: [_; 256] = std::array::from_fn(entry);
+    for byte in bytes {
+        let (padded, padding) = &table[usize::from(*byte)];
+        out.push_str(&padded[..WIDTH]);
+        out.truncate(out.len() - padding);
     }
 }
 
@@ -160,6 +209,14 @@ fn yaml_text(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bytes_from_the_table_are_written_as_other_numbers_are() {
+        let bytes: Vec<u8> = (0..=255).collect();
+        let mut out = String::new();
+        write_bytes(&mut out, &bytes, ", ");
+        assert_eq!(out, bytes.iter().map(|byte| format!("{byte}, ")).collect::<String>());
+    }
 
     #[test]
     fn numbers_and_strings_are_written_as_pyyaml_reads_them() {

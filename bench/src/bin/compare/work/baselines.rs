@@ -54,7 +54,8 @@ impl Runner {
             | Work::Headline(_)
             | Work::LateJoin
             | Work::Robot
-            | Work::NodeRobot
+            | Work::NodeRobot(_)
+            | Work::NodeRing(..)
             | Work::NodeImages { .. }
             | Work::NodeStartUp(_)
             | Work::NodeAutoware
