@@ -28,10 +28,16 @@ pub fn default_allocator() -> sys::rcutils_allocator_t {
 
 /// Copies a string into memory of the allocator.
 pub fn duplicate(text: &str, allocator: &sys::rcutils_allocator_t) -> Result<*mut c_char, Failure> {
-    // SAFETY: the function reads at most so many bytes, and appends the NUL. The allocator is valid.
-    let copy = unsafe { sys::rcutils_strndup(text.as_ptr().cast(), text.len(), *allocator) };
+    // SAFETY: the allocator is valid.
+    let allocate = |allocate: unsafe extern "C" fn(_, _) -> _| unsafe { allocate(text.len() + 1, allocator.state) };
+    let copy: *mut c_char = allocator.allocate.map_or(std::ptr::null_mut(), allocate).cast();
     if copy.is_null() {
         return Err(Failure::bad_alloc(format!("no memory for the string {text:?}")));
+    }
+    // SAFETY: the new memory has room for the text and a NUL. Humble's `rcutils_strndup` would read beyond the text.
+    unsafe {
+        copy.copy_from_nonoverlapping(text.as_ptr().cast(), text.len());
+        copy.add(text.len()).write(0);
     }
     Ok(copy)
 }

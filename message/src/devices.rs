@@ -41,8 +41,8 @@ pub struct Surroundings {
     pub user: u32,
     /// The inodes of the IPC, mount, network, PID and user namespaces. `None` if they are not known.
     pub namespaces: Option<Vec<u64>>,
-    /// The value of `CUDA_VISIBLE_DEVICES`, which numbers the devices.
-    pub visible_devices: Option<Vec<u8>>,
+    /// The values of `CUDA_VISIBLE_DEVICES` and `CUDA_DEVICE_ORDER`, which number the devices.
+    pub device_numbering: [Option<Vec<u8>>; 2],
 }
 
 impl Surroundings {

@@ -368,8 +368,11 @@ impl Registry {
         if ctx == self.index {
             return ctx_id == self.id;
         }
-        let holds_lock = || LivenessProbe::new(&self.dir, &self.lock).is_alive(ctx.into());
-        self.graph().is_live_entry(ctx, ctx_id) && (self.map.life(ctx.into()) == Life::Alive || holds_lock())
+        self.graph().is_live_entry(ctx, ctx_id) && (self.map.life(ctx.into()) == Life::Alive || self.holds_lock(ctx))
+    }
+
+    fn holds_lock(&self, ctx: u16) -> bool {
+        ctx == self.index || LivenessProbe::new(&self.dir, &self.lock).is_alive(ctx.into())
     }
 
     /// Whether the life word of a context shows that it has ended, or is ending. Makes no system call.
@@ -388,9 +391,10 @@ impl Registry {
         index != usize::from(self.index) && self.map.context(index).is_none_or(|entry| entry.reaped_bytes().is_none())
     }
 
-    /// Whether a context is [alive](Self::context_alive), and has not been shut down.
+    /// Whether a context is [alive](Self::context_alive), and has not been shut down. This always tests the lock,
+    /// because a caller may wait for that context without ever sweeping.
     pub fn context_runs(&self, ctx: u16, ctx_id: u64) -> bool {
-        self.context_alive(ctx, ctx_id) && self.graph().end_of(ctx) != End::ShutDown
+        self.context_alive(ctx, ctx_id) && self.holds_lock(ctx) && self.graph().end_of(ctx) != End::ShutDown
     }
 
     /// The process of a live context. `None` if the process is in another PID namespace, or if the kernel

@@ -3,7 +3,7 @@
 //! A back end, ROS's plugin for one kind of device, may ask the publisher's process for a file descriptor, and blocks
 //! forever if that process is stopped. The user's thread then abandons the worker and returns an error. Further imports
 //! from that publisher fail at once until the abandoned worker has exited. A publisher that imports its own buffers
-//! does so without a worker, if nothing can block the import.
+//! does so without a worker, if a worker has succeeded once and nothing can block the import.
 //!
 //! The source code of NVIDIA's back end has one lock for all imports of a process. So while one publisher is stopped,
 //! the subscriber's other GPU topics also reach the time limit, lose unread messages, and fall back to copies. A worker
@@ -42,11 +42,13 @@ pub struct Importer {
     worker: Option<Worker>,
     /// The liveness tokens of the abandoned workers, at most one for each publisher.
     abandoned: Vec<(Gid, Weak<()>)>,
+    /// A worker has imported a buffer of this process. That shows that the workers of subscriptions can.
+    is_proven: bool,
 }
 
 impl Importer {
     pub fn new(backends: Vec<&'static Backend>) -> Importer {
-        Importer { backends, worker: None, abandoned: Vec::new() }
+        Importer { backends, worker: None, abandoned: Vec::new(), is_proven: false }
     }
 
     /// Works like [`import`](Self::import), for buffers of this process. It avoids the wait for another thread: on a
@@ -54,13 +56,16 @@ impl Importer {
     pub fn import_own(&mut self, publisher: Endpoint, process: Process, descriptors: Vec<Descriptor>) -> Response {
         // Check that two file descriptors are free. A back end that connects to its own process blocks forever if no
         // descriptor is left for the accepting end.
-        if UnixDatagram::pair().is_ok()
+        if self.is_proven
+            && UnixDatagram::pair().is_ok()
             && let Ok(_alone) = IMPORTING.try_write()
         {
             return import_all(&self.backends, &publisher, &descriptors);
         }
         self.recover();
-        self.import(publisher, process, descriptors)
+        let imported = self.import(publisher, process, descriptors);
+        self.is_proven |= imported.is_ok();
+        imported
     }
 
     /// Imports all buffers of a message, or none. Fails at once while a worker is still blocked on this publisher.
@@ -142,7 +147,8 @@ pub fn own_surroundings() -> Surroundings {
         // SAFETY: geteuid takes no argument, and cannot fail.
         user: unsafe { libc::geteuid() },
         namespaces: ["ipc", "mnt", "net", "pid", "user"].into_iter().map(procfs::namespace).collect(),
-        visible_devices: std::env::var_os("CUDA_VISIBLE_DEVICES").map(OsString::into_vec),
+        device_numbering: ["CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER"]
+            .map(|name| std::env::var_os(name).map(OsString::into_vec)),
     }
 }
 

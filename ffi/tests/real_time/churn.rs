@@ -170,7 +170,9 @@ fn a_real_time_thread_that_counts_subscriptions_does_not_clean_up_after_a_killed
         until("the subscription to be gone", || publisher.matched_subscriptions().expect("it lives") == 0);
         assert_eq!(files(domain), before);
     });
-    until("an ordinary thread to clean up", || publisher.matched_subscriptions().is_ok() && files(domain) != before);
+    // A thread that was found to be a real-time thread never asks the kernel again.
+    let is_cleaned_up = || publisher.matched_subscriptions().is_ok() && files(domain) != before;
+    std::thread::scope(|scope| drop(scope.spawn(|| until("an ordinary thread to clean up", is_cleaned_up))));
 }
 
 #[test]

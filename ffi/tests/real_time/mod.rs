@@ -12,7 +12,7 @@ use shoal_rmw::ForkSafe;
 use crate::common::{Text, World};
 use crate::system_calls::Calls;
 use crate::{ALLOCATIONS, Topic, WARM_UP};
-use shoal_test_fixtures::A_DAY;
+use shoal_test_fixtures::{A_DAY, bind_to_one_cpu};
 
 /// The first version of the kernel's `sched_attr`.
 #[repr(C)]
@@ -49,16 +49,6 @@ impl Policy {
         }
         f();
         assert!(set(&Policy::default()));
-    }
-}
-
-/// Binds the calling thread, and those that it starts, to the CPU on which it runs.
-fn bind_to_one_cpu() {
-    // SAFETY: a plain set of bits that lives through the calls. Zeros are an empty set. 0 is the calling thread.
-    unsafe {
-        let mut cpus: libc::cpu_set_t = std::mem::zeroed();
-        libc::CPU_SET(libc::sched_getcpu() as usize, &mut cpus);
-        assert_eq!(libc::sched_setaffinity(0, size_of_val(&cpus), &cpus), 0);
     }
 }
 

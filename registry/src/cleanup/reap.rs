@@ -44,10 +44,10 @@ use shoal_shm::sync::Ordering;
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 
-/// The reaped contexts, each with the bytes of its files.
-pub(crate) fn reaped(registry: &Registry) -> Vec<(usize, u64)> {
-    let ended = registry.map.not_known_alive();
-    ended.filter_map(|index| Some((index, registry.map.context(index)?.reaped_bytes()?))).collect()
+/// Those of the contexts that were reaped, each with the bytes of its files.
+pub(crate) fn reaped(registry: &Registry, among: Probed) -> Vec<(usize, u64)> {
+    let contexts = among.contexts(registry).into_iter();
+    contexts.filter_map(|index| Some((index, registry.map.context(index)?.reaped_bytes()?))).collect()
 }
 
 /// The contexts about which a sweep asks the kernel.
@@ -56,6 +56,15 @@ pub(crate) enum Probed {
     All,
     /// Only those whose life words do not show that they are alive.
     NotKnownAlive,
+}
+
+impl Probed {
+    fn contexts(self, registry: &Registry) -> Vec<usize> {
+        match self {
+            Probed::All => bitmap::members(&registry.map.header().taken).map(usize::from).collect(),
+            Probed::NotKnownAlive => registry.map.not_known_alive().collect(),
+        }
+    }
 }
 
 /// The one thread of a context that cleans up after dead contexts.
@@ -84,10 +93,7 @@ impl<'a> Reaper<'a> {
 
     /// Finds and reaps dead contexts. At most `max_kept` of them keep their entries for unread samples.
     pub(crate) fn find_and_reap(&self, probed: Probed, unread: Unread, max_kept: usize) {
-        let mut suspects: Vec<usize> = match probed {
-            Probed::All => bitmap::members(&self.graph.map.header().taken).map(usize::from).collect(),
-            Probed::NotKnownAlive => self.graph.map.not_known_alive().collect(),
-        };
+        let mut suspects = probed.contexts(self.registry);
         // Ask the kernel first, so that nothing of a live context is touched.
         let mut probe = LivenessProbe::new(&self.registry.dir, &self.registry.lock);
         suspects.retain(|&index| self.registry.is_swept(index) && !probe.is_alive(index));
@@ -96,13 +102,13 @@ impl<'a> Reaper<'a> {
         for i in dead {
             self.reap(i, Unread::Keep, &[]);
         }
-        self.review_reaped(unread, max_kept);
+        self.review_reaped(probed, unread, max_kept);
     }
 
     /// Reaps a reaped context again if one of its closed data writers is no longer wanted or exceeds the budget, or if
     /// its samples are to be evicted.
-    fn review_reaped(&self, unread: Unread, max_kept: usize) {
-        let reaped = reaped(self.registry);
+    fn review_reaped(&self, probed: Probed, unread: Unread, max_kept: usize) {
+        let reaped = reaped(self.registry, probed);
         if reaped.is_empty() {
             return;
         }

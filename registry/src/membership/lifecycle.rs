@@ -223,12 +223,12 @@ impl Registry {
     /// Drops the older half of the dead contexts that stay for their unread samples, to make room for a new context.
     /// Returns whether that freed any.
     pub fn drop_half_of_ended(&self) -> bool {
-        let before = reaped(self).len();
+        let before = reaped(self, Probed::All).len();
         if before == 0 || self.is_forked() {
             return false;
         }
         Reaper::lock(self).find_and_reap(Probed::All, Unread::Keep, before / 2);
-        reaped(self).len() < before
+        reaped(self, Probed::All).len() < before
     }
 }
 

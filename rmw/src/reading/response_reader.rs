@@ -44,6 +44,10 @@ impl Inbox {
         Self { context, reader: Mutex::new(reader), losses, client, arrived }
     }
 
+    fn needs_polling(&self, reader: &ResponseReader) -> bool {
+        reader.is_count_incomplete || self.arrived.next_repetition().is_some()
+    }
+
     fn count_arrivals_of(&self, reader: &mut ResponseReader) -> ArrivalCount {
         self.arrived.repeat_if_due(reader.last_received);
         if !self.context.is_usable() {
@@ -62,13 +66,13 @@ impl Countable for Inbox {
         let reader = &mut *self.reader.lock();
         let ArrivalCount { arrived, available } = self.count_arrivals_of(reader);
         reader.add_send_times(&self.context, available.min(arrived.saturating_sub(reported)), times);
-        ThreadCount { arrived, needs_polling: reader.is_count_incomplete || self.arrived.next_repetition().is_some() }
+        ThreadCount { arrived, needs_polling: self.needs_polling(reader) }
     }
 
-    fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
+    fn try_count_arrivals(&self) -> Option<ThreadCount> {
         let reader = &mut *self.reader.try_lock_for(COUNT_LOCK_TIMEOUT)?;
-        let count = self.count_arrivals_of(reader);
-        Some((count, reader.is_count_incomplete))
+        let arrived = self.count_arrivals_of(reader).arrived;
+        Some(ThreadCount { arrived, needs_polling: self.needs_polling(reader) })
     }
 
     fn total_if_idle(&self) -> Option<u64> {

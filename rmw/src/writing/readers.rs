@@ -13,6 +13,7 @@ use shoal_registry::{
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
+use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ring::Writer;
 use shoal_shm::unread::{self, Recheck};
 
@@ -558,6 +559,9 @@ impl Readers {
             unread::mark(words.cell(reader.cell).pending(), bit);
         }
         crash_point!("publish.marked");
+        if self.list.len() > 1 {
+            self.set_all_ready(registry);
+        }
         let waker = registry.waker();
         let mut doorbells = 0;
         for (index, reader) in self.list.iter().enumerate() {
@@ -565,6 +569,18 @@ impl Readers {
             // The list is sorted by context, and each doorbell is rung once.
             if self.list.get(index + 1).is_none_or(|next| next.context != reader.context) {
                 waker.wake_mask(reader.context, std::mem::take(&mut doorbells));
+            }
+        }
+    }
+
+    /// Lets all callback threads find the marks before any reader is woken. A woken reader may preempt this thread and
+    /// answer, and its answer must not be reported before the sample that has caused it.
+    #[inline(never)]
+    fn set_all_ready(&self, registry: &Registry) {
+        for reader in &self.list {
+            let cell = registry.slot_words().cell(reader.cell);
+            if cell.doorbells() & DoorbellId::CALLBACKS.name() != 0 {
+                registry.graph().set_ready(reader.slot, cell);
             }
         }
     }

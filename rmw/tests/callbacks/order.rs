@@ -79,3 +79,33 @@ fn check_order(is_same_context: bool) {
         while own_service.take(&mut |_| Ok(())).expect("taking works").is_some() {}
     }
 }
+
+/// A camera, a detector, and a node that subscribes to both. On one CPU, waking the detector often preempts the camera
+/// before the camera has woken that node.
+#[test]
+fn a_message_is_reported_before_the_answer_of_another_subscriber() {
+    bind_to_one_cpu();
+    let domain = domain();
+    let [detector, viewer, camera] = ["detector", "viewer", "camera"].map(|name| node(&context(domain), name));
+    let (images, detections) = (publisher(&camera, "/image", depth(1)), publisher(&detector, "/found", depth(1)));
+    let detected = subscription(&detector, "/image", depth(1));
+    let (name_thread, detector_thread) = channel();
+    let answer = move |_| {
+        send(&detections, *b"x");
+        name_thread.send(this_thread()).expect("the test listens");
+    };
+    set(&detected, Some(Arc::new(answer)));
+    let (tell, reports) = channel();
+    let _viewed = ["/image", "/found"].map(|topic| {
+        let (viewed, tell) = (subscription(&viewer, topic, depth(1)), tell.clone());
+        set(&viewed, Some(Arc::new(move |_| tell.send(topic).expect("the test listens"))));
+        viewed
+    });
+    for round in 0..sized(200, 2000) {
+        send(&images, *b"x");
+        let order = [(); 2].map(|()| reports.recv_timeout(patience()).expect("a report"));
+        // A detector that is still awake, as at the start, may find the image before the camera has marked the viewer.
+        assert!(round == 0 || order == ["/image", "/found"], "round {round}: {order:?}");
+        until_it_sleeps(detector_thread.recv_timeout(patience()).expect("the detector has answered"));
+    }
+}

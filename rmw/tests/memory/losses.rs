@@ -42,7 +42,7 @@ fn a_loss_that_another_thread_was_to_log_is_logged_when_its_subscription_ends() 
         let detector = subscription(&process(domain), "/image", depth(10));
         film(&camera, 1..=8);
         // On one CPU, the logging thread does not run before the real-time thread sleeps.
-        keep_to_one_cpu();
+        bind_to_one_cpu();
         if !become_real_time() {
             return;
         }
@@ -61,7 +61,7 @@ fn a_loss_that_another_thread_was_to_log_is_logged_before_its_context_ends() {
         let camera = publisher(&process(domain), "/image", depth(10));
         let detector = subscription(&process(domain), "/image", depth(10));
         film(&camera, 1..=8);
-        keep_to_one_cpu();
+        bind_to_one_cpu();
         if !become_real_time() {
             return;
         }
@@ -69,15 +69,6 @@ fn a_loss_that_another_thread_was_to_log_is_logged_before_its_context_ends() {
         drop(detector);
         assert_eq!(lines_about("/image").len(), 1);
     });
-}
-
-fn keep_to_one_cpu() {
-    // SAFETY: zeros are an empty set, and the set lives through the calls.
-    unsafe {
-        let mut cpus: libc::cpu_set_t = std::mem::zeroed();
-        libc::CPU_SET(usize::try_from(libc::sched_getcpu()).expect("a CPU"), &mut cpus);
-        assert_eq!(libc::sched_setaffinity(0, size_of_val(&cpus), &cpus), 0);
-    }
 }
 
 pub fn become_real_time() -> bool {

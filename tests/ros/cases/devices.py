@@ -202,10 +202,14 @@ def buffers_on_the_device_of_a_stopped_or_killed_publisher_are_counted_losses(t:
 
 
 @case()
-def a_publisher_needs_no_thread_for_its_device_unless_another_import_hangs(t: Trial) -> None:
+def a_publisher_needs_a_thread_for_its_device_only_once_unless_another_import_hangs(t: Trial) -> None:
     camera, viewer = start(t)
-    threads = [name.read_text() for name in Path(f"/proc/{camera.process.pid}/task").glob("*/comm")]
-    t.check("shoal-import\n" not in threads, "the camera has waited for another thread")
+    tasks = Path(f"/proc/{camera.process.pid}/task").iterdir()
+    worker = next(task for task in tasks if (task / "comm").read_text() == "shoal-import\n")
+    system.wait_for_state(int(worker.name), "S")
+    before = (worker / "schedstat").read_text()
+    t.equal((camera("send", 9), viewer("take")), (0, ([9], 1)), "copies, and the second frame")
+    t.equal((worker / "schedstat").read_text(), before, "the runs of the camera's import thread")
     relay = Remote(t, Relay, "relay", visible_devices="1")
     relay("set", "has_one_lock")
     camera("send", 2)

@@ -31,12 +31,12 @@ pub(crate) struct ArrivalCount {
     pub(crate) available: u64,
 }
 
-/// What the callback thread learns from counting an entity's arrivals.
+/// What a thread that makes calls learns from counting an entity's arrivals.
 pub(crate) struct ThreadCount {
     /// How many have arrived in total.
     pub(crate) arrived: u64,
-    /// Whether an arrival may have another cause than a message to the endpoint or a change of the graph. The thread
-    /// then counts the entity after each wake-up.
+    /// Whether an arrival may have another cause than a message to the endpoint or a change of the graph. The callback
+    /// thread then counts the entity after each wake-up.
     pub(crate) needs_polling: bool,
 }
 
@@ -134,9 +134,9 @@ pub(crate) trait Countable: Send + Sync {
     }
 
     /// Like [`count_arrivals`](Self::count_arrivals), for a thread that must not block for long. `None` if another
-    /// thread holds the entity's lock. The boolean says whether something may arrive without a wake-up.
-    fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
-        Some((self.count_arrivals(), self.next_due_time().is_some()))
+    /// thread holds the entity's lock.
+    fn try_count_arrivals(&self) -> Option<ThreadCount> {
+        Some(ThreadCount { arrived: self.count_arrivals().arrived, needs_polling: true })
     }
 
     /// The total of arrivals, if the entity is idle: it has no uncounted arrival, and neither the passing of time nor

@@ -74,9 +74,6 @@ pub(crate) fn doorbells_to_ring(registry: &Registry, _after_fence: Waker<'_>, to
 /// Arranges for the call of an endpoint's callback. Returns true if the callback thread has to be woken for it.
 #[inline(never)]
 fn leave_to_thread(registry: &Registry, to: SlotId, hot: &HotCell) -> bool {
-    if hot.ctx_id() == registry.context_id() && record_sent(to) {
-        return false;
-    }
     registry.graph().set_ready(to, hot);
-    true
+    hot.ctx_id() != registry.context_id() || !record_sent(to)
 }

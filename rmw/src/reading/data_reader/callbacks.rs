@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, Weak};
 
-use super::state::{ReaderState, TakeMode};
+use super::state::ReaderState;
 use super::take::SampleQueue;
 use super::{DataReader, arrivals};
 use crate::domain::callbacks::interface::{
@@ -13,6 +13,12 @@ use crate::domain::callbacks::interface::{
 use crate::domain::endpoint_lock::EndpointLock;
 
 impl DataReader {
+    fn needs_polling(&self, state: &ReaderState) -> bool {
+        state.queue.counter.is_incomplete
+            || self.slot_if_marks_suffice().is_none()
+            || self.setup.arrived.next_repetition().is_some()
+    }
+
     /// When the callback thread has to count again even without a wake-up, in ns of CLOCK_MONOTONIC.
     fn next_count(&self) -> Option<u64> {
         let recount = self.state.lock_to_run().queue.counter.is_incomplete.then(mapping_retry_time);
@@ -31,18 +37,13 @@ impl Countable for DataReader {
         let ArrivalCount { arrived, available } = state.count_arrivals(self.context());
         let SampleQueue { sources, samples, .. } = &mut state.queue;
         arrivals::add_send_times(sources, samples, available.min(arrived.saturating_sub(reported)), times);
-        let needs_polling = state.queue.counter.is_incomplete
-            || self.slot_if_marks_suffice().is_none()
-            || self.setup.arrived.next_repetition().is_some();
-        ThreadCount { arrived, needs_polling }
+        ThreadCount { arrived, needs_polling: self.needs_polling(state) }
     }
 
-    fn try_count_arrivals(&self) -> Option<(ArrivalCount, bool)> {
+    fn try_count_arrivals(&self) -> Option<ThreadCount> {
         let state = &mut *self.state.try_lock_to_run(COUNT_LOCK_TIMEOUT)?;
-        let count = state.count_arrivals(self.context());
-        let shares_work = matches!(state.take_mode, TakeMode::Work(_));
-        let needs_polling = state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some();
-        Some((count, needs_polling))
+        let arrived = state.count_arrivals(self.context()).arrived;
+        Some(ThreadCount { arrived, needs_polling: self.needs_polling(state) })
     }
 
     fn total_if_idle(&self) -> Option<u64> {

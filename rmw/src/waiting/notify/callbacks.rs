@@ -107,12 +107,11 @@ impl Callbacks for Notifier {
 
     /// Runs the message callback of `to` in the sending thread. Returns false if the callback thread has to be woken.
     fn call_for(&self, registry: &Registry, to: SlotId) -> bool {
-        let mut state = self.state.lock();
         if registry.turns().is_in_lock_step() {
             // In a lock-step run the callback thread makes all calls, in the order that the run chooses.
-            state.recheck(to);
             return false;
         }
+        let mut state = self.state.lock();
         let mut messages = None;
         let mut has_event_callbacks = false;
         for entry in state.triggered_by_messages(to) {
@@ -121,13 +120,10 @@ impl Callbacks for Notifier {
                 CallbackKind::StreamState | CallbackKind::Peers => has_event_callbacks = true,
             }
         }
-        if has_event_callbacks {
-            state.recheck(to);
-        }
         let Some(source) = messages else { return !has_event_callbacks };
         // Defer to the callback thread if a call is running, or if this call would overtake a deferred one.
         if state.busy.is_some() || state.deferred != state.caught_up {
-            state.defer(to);
+            state.deferred += 1;
             return false;
         }
         let key = first_key(to);
@@ -139,13 +135,9 @@ impl Callbacks for Notifier {
         drop(source);
         // `None`: another thread holds the entity's lock, so the callback thread has to count.
         if counted.is_none() {
-            self.state.lock().defer(to);
+            self.state.lock().deferred += 1;
         }
-        let (arrived, needs_polling) =
-            counted.map_or((0, true), |(count, needs_polling)| (count.arrived, needs_polling));
-        if needs_polling {
-            self.state.lock().recheck(to);
-        }
+        let (arrived, needs_polling) = counted.map_or((0, true), |count| (count.arrived, count.needs_polling));
         if self.begin_call(key, arrived).is_some_and(|due| self.call(due)) {
             registry.doorbell().wake();
         }

@@ -93,12 +93,6 @@ impl State {
         self.unchecked.insert(group_of(slot.index));
     }
 
-    /// Leaves the call for a message that this context has sent to itself to the callback thread.
-    pub(super) fn defer(&mut self, to: SlotId) {
-        self.deferred += 1;
-        self.recheck(to);
-    }
-
     /// Makes senders to an endpoint wake the callback thread if a callback of the endpoint needs that, and not wake it
     /// otherwise.
     pub(super) fn update_doorbell(&self, registry: &Registry, slot: SlotId) {

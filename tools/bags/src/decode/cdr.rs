@@ -1,6 +1,6 @@
 //! Reads a message in plain CDR (XCDR1), in either byte order. The bytes and the definition may both be damaged.
 
-use super::FieldSelection;
+use super::selection::FieldSelection;
 use super::types::{Member, Types};
 use super::value::{Array, DecodeError, Elements, NumberFormat, Value};
 use shoal_message::{CdrCursor, Container, Element, Field, MAX_NESTING, PLACEHOLDER, Scalar};
