@@ -46,11 +46,12 @@ impl Options {
         let names: Vec<String> = self.field.iter().map(FieldPath::to_string).collect();
         let mut selected = Vec::new();
         for (path, name) in self.field.iter().zip(&names) {
-            let missing =
-                || format!("the message has no {name}: an index is missing, or is beyond the end of its array");
-            selected.push((name.as_str(), message.select(path).ok_or_else(missing)?.into_owned()));
+            let missing = || format!("the message has no {name}: an index is beyond the end of its array");
+            if !selected.iter().any(|(earlier, _)| earlier == name) {
+                selected.push((name.as_str(), message.select(path).ok_or_else(missing)?.into_owned()));
+            }
         }
-        let value = match selected.len() {
+        let value = match self.field.len() {
             0 => message,
             1 => selected.remove(0).1,
             _ => Value::Message(selected),

@@ -11,7 +11,7 @@ use crate::topic::installed;
 use crate::topic::types::{is_hash_of, recorded, recorded_model};
 use mcap::Channel;
 use selection::FieldSelection;
-use shoal_message::{FieldPath, Segment, TypeHash, TypeModel};
+use shoal_message::{Container, FieldPath, Segment, TypeHash, TypeModel};
 use std::collections::HashMap;
 use std::sync::Arc;
 use types::Types;
@@ -133,24 +133,32 @@ impl Decoder {
         cdr::decode(&self.types, message, selection)
     }
 
-    /// Checks that the type has the fields that `path` names. Indices are not checked, because lengths vary.
+    /// Checks that `path` names a field of the type. The values of indices are not checked, because lengths vary.
     ///
     /// # Errors
-    /// A field does not exist. The error lists the fields that do.
+    /// A field does not exist, and the error lists those that do. Or an index is missing, or its field is no array.
     pub fn check(&self, path: &FieldPath) -> Result<(), DecodeError> {
         let mut owner = self.types.model.name();
-        for Segment { name, .. } in path.segments() {
+        let type_name = owner;
+        let wrong = |hint| Err(DecodeError::NoField { type_name: type_name.to_owned(), path: path.to_string(), hint });
+        let mut segments = path.segments().peekable();
+        while let Some(Segment { name, index }) = segments.next() {
             let fields = self.types.model.fields(owner);
             let Some(field) = fields.iter().find(|field| field.name == name) else {
                 let known = fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
-                let hint = if known.is_empty() {
+                return wrong(if known.is_empty() {
                     format!("the field before '{name}' is not a message")
                 } else {
                     format!("{owner} has {known}")
-                };
-                let type_name = self.types.model.name().to_owned();
-                return Err(DecodeError::NoField { type_name, path: path.to_string(), hint });
+                });
             };
+            let is_array = field.ty.container != Container::Single;
+            if index.is_some() && !is_array {
+                return wrong(format!("{name} is not an array"));
+            }
+            if index.is_none() && is_array && segments.peek().is_some() {
+                return wrong(format!("{name} is an array, so name an element, as in {name}[0]"));
+            }
             owner = field.ty.nested().unwrap_or_default();
         }
         Ok(())

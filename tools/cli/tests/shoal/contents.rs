@@ -209,4 +209,12 @@ fn tail_decodes_with_the_schemas_of_the_bag_and_escapes_control_characters() {
     check(&root, &["tail", &a, "--field", "name"], 0, "\n\u{fffd}[J\n---\n");
     check(&root, &["tail", &a, "--json", "--field", "points[1]"], 0, r#","message":{"stamp":2,"x":"inf"}}"#);
     check(&root, &["tail", &a, "--field", "points[0].y"], 2, "test/msg/Point has stamp, x");
+    check(&root, &["tail", &a, "--field", "name[0]"], 2, "name is not an array");
+    check(&root, &["tail", &a, "--field", "points.x"], 2, "points is an array, so name an element, as in points[0]");
+    check(
+        &root,
+        &["tail", &a, "--json", "--field", "points[0].x", "--field", "points.[0].x"],
+        0,
+        r#":{"points[0].x":0.5}}"#,
+    );
 }
