@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use shoal_rmw::cdr::DecodeError;
 use shoal_rmw::{Publisher, Qos, Subscription};
 use shoal_test_support::domain_root;
 
@@ -83,4 +84,25 @@ fn a_service_stores_no_response_for_a_client_that_has_shut_down() {
         server.respond(asked.client, asked.sequence, &Bytes(vec![1; IMAGE])).expect("the response is dropped");
         assert!(usage(domain) < IMAGE as u64, "{} bytes", usage(domain));
     });
+}
+
+#[test]
+fn a_take_during_the_shutdown_counts_no_loss_for_what_the_publisher_no_longer_keeps() {
+    let domain = domain();
+    let (talker, node) = (publisher(&process(domain), "/t", depth(10)), process(domain));
+    let listener = subscription(&node, "/t", depth(10));
+    send(&talker, [0]);
+    // The first message is refused, so the take goes on to those that were sent after the shutdown.
+    let taken = listener.take(&mut |_| {
+        if node.context().is_shut_down() {
+            return Ok(());
+        }
+        node.context().shutdown()?;
+        for number in 1..=30 {
+            send(&talker, [number]);
+        }
+        Err(DecodeError::Encapsulation([9; 4]).into())
+    });
+    assert!(taken.expect("it began in time").is_some());
+    assert_eq!(lost(&listener), 1, "only the refused message");
 }

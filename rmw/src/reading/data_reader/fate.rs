@@ -87,6 +87,8 @@ impl Fates {
                 }
                 &mut self.rejected
             }
+            // Data writers keep nothing for a reader that has shut down, but a take may still be running.
+            Fate::Lost(LossCause::Shortage) if setup.has_shut_down() => &mut self.not_expected,
             Fate::Lost(cause) => {
                 setup.report_loss(count, cause);
                 &mut self.lost

@@ -110,6 +110,13 @@ impl ReaderSetup {
         self.writer_kind == Kind::Publisher
     }
 
+    /// Whether the data writers can see that the reader's context was shut down. They do before the context says so.
+    #[cold]
+    pub(super) fn has_shut_down(&self) -> bool {
+        let graph = self.context.registry().graph();
+        graph.hot(self.slot.index).is_some_and(|reader| graph.has_shut_down(reader))
+    }
+
     #[cold]
     pub(super) fn report_loss(&self, count: u64, cause: LossCause) {
         let is_tolerated = cause == LossCause::OnTheWay && self.qos.reliability == Reliability::BestEffort;
