@@ -6,7 +6,7 @@ use std::fmt::Write;
 use shoal_bench_harness::target::short;
 
 use crate::executors::ROBOT_CPU;
-use crate::figures::{DELIVERED, Figures, LATENCY};
+use crate::figures::{BASELINE, DELIVERED, Figures, LATENCY};
 use crate::plot::product;
 use crate::report;
 use crate::work::Row;
@@ -66,21 +66,24 @@ fn rmws(names: &[String]) -> Vec<&str> {
     rmws
 }
 
-/// The table in Markdown. A cell has the median, the range of the rounds, and the configuration.
+/// The table in Markdown. A cell has the median, the range of the rounds, and the configuration. The baseline
+/// runs without rclcpp.
 pub fn table(figures: &Figures, rows: &[Row], names: &[String]) -> String {
     let rmws = rmws(names);
     let mut body = String::new();
     for row in rows.iter().filter(|row| row.work.needs_rclcpp()) {
         for (figure, what) in report::shown_figures(row.work) {
             let cells: Vec<_> = rmws.iter().map(|rmw| cell_text(figures, &row.name, rmw, figure)).collect();
-            let _ = writeln!(body, "| `{}`: {what} | {} |", row.name, cells.join(" | "));
+            let baseline = report::with_range(figures, &row.name, BASELINE, figure).unwrap_or_default();
+            let _ = writeln!(body, "| `{}`: {what} | {} | {baseline} |", row.name, cells.join(" | "));
         }
     }
     if body.is_empty() {
         return body;
     }
     let products: Vec<_> = rmws.iter().map(|rmw| product(rmw)).collect();
-    format!("| the best configuration | {} |\n|---|{}\n{body}", products.join(" | "), "---|".repeat(rmws.len()))
+    let rule = "---|".repeat(rmws.len() + 2);
+    format!("| the best configuration | {} | baseline |\n|{rule}\n{body}", products.join(" | "))
 }
 
 fn cell_text(figures: &Figures, row: &str, rmw: &str, figure: &str) -> String {

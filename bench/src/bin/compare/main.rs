@@ -1,7 +1,8 @@
 //! The benchmark, `cargo xtask bench`: compares RMWs. Each does the same work through its C API, in separate processes.
 //! The RMWs take turns within each round. What counts are ratios between medians of the same run.
 //!
-//! Start reading at [`work`], which lists the rows and starts their processes. [`role`] has what these processes do.
+//! Start reading at [`work`], which lists the rows. [`runner`] starts their processes, and [`role`] has what these
+//! processes do.
 
 mod best;
 mod child;
@@ -15,6 +16,7 @@ mod plot;
 mod rclcpp;
 mod report;
 mod role;
+mod runner;
 mod system;
 mod targets;
 mod topology;
@@ -33,7 +35,9 @@ use shoal_test_support::TempDir;
 
 use contender::Contender;
 use figures::{BASELINE, Figure, Figures};
-use work::{Durations, Row, Runner, Work};
+use headline::Traffic;
+use runner::{Durations, Runner};
+use work::{Row, Work};
 
 #[derive(Parser)]
 #[command(about = "Compare the speed of RMWs")]
@@ -226,6 +230,9 @@ fn measure_row(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec
             }
             Ok(figures)
         })?,
+        (Contender::Baseline, Work::NodeImages { size, rate, loaned, .. }) => {
+            headline::measure(runner, contender, Traffic { loaned, ..headline::one_way(size, rate.into()) })
+        }
         (Contender::Baseline, _) => runner.setup.run(|_| {
             // A new mount namespace does not have the folder.
             std::fs::create_dir_all(&runner.dir)?;

@@ -12,8 +12,9 @@ use crate::executors::{self, RECORDER_CPU, ROBOT_CPU};
 use crate::figures::{CPU, DELIVERED, Figure, LATENCY, MEMORY, WALL_TIME};
 use crate::headline;
 use crate::role::executor::Report;
+use crate::runner::Runner;
 use crate::topology::{self, AUTOWARE_PROCESSES, Node, Output};
-use crate::work::{Executor, Runner};
+use crate::work::Executor;
 
 /// How long many nodes may take to start and match.
 const START_TIMEOUT: Duration = Duration::from_secs(60);

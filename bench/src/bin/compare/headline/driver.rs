@@ -16,8 +16,8 @@ use super::tail::TOPICS_PER_PROCESS;
 use crate::child::Process;
 use crate::contender::Contender;
 use crate::figures::{CPU, DELIVERED, Figure, LATENCY, TAIL};
+use crate::runner::Runner;
 use crate::system;
-use crate::work::Runner;
 
 /// How long a process may take to match, and to report after its measurement is due to end.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);

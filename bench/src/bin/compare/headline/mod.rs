@@ -29,7 +29,8 @@ pub use driver::{measure, verify_network};
 use harness::Task;
 pub use harness::Traffic;
 
-const fn one_way(size: usize, rate: u64) -> Traffic {
+/// Messages of this size to one subscriber, at this rate in Hz.
+pub const fn one_way(size: usize, rate: u64) -> Traffic {
     Traffic { size, loaned: false, rate: Some(rate), subscribers: 1, topics: 1 }
 }
 

@@ -4,13 +4,14 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 
-use super::{IMAGE, Runner, Work, number};
+use super::{Runner, number};
 use crate::child::Process;
 use crate::figures::Figure;
 use crate::job::{Job, Payload};
 use crate::role::Role;
 use crate::role::baseline::payload_file_size;
 use crate::role::one_way::WORDS_SIZE;
+use crate::work::{IMAGE, Work};
 
 impl Runner {
     /// Measures the baselines of a row: the unavoidable part of its work.
