@@ -19,6 +19,7 @@
 
 mod deadline;
 mod liveliness;
+mod match_count;
 mod peers;
 pub(crate) mod status;
 
