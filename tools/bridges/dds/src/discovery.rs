@@ -128,7 +128,7 @@ impl GraphReader {
     fn read(&self, read_at: Time) -> Result<Graph> {
         let mut endpoints = Vec::new();
         for topic in self.node.topics()? {
-            if let Some(name) = topic.strip_prefix("rt") {
+            if let Some(name) = topic.strip_prefix("rt").filter(|name| !is_buffer_channel(name)) {
                 endpoints.extend(describe(Kind::Publisher, name, "", remote(self.node.writers(&topic)?)));
                 endpoints.extend(describe(Kind::Subscription, name, "", remote(self.node.readers(&topic)?)));
             } else if let Some(name) = topic.strip_prefix("rq").and_then(|name| name.strip_suffix("Request")) {
@@ -148,6 +148,13 @@ impl GraphReader {
         endpoints.retain(|(guid, _)| !is_deleted(guid, &announcements));
         Ok(Graph { read_at, announcements, endpoints })
     }
+}
+
+/// From Lyrical on, an endpoint of a type with `uint8[]` has further endpoints on `/a/_buf_cpu` and `/a/_buf/<GID>`. A
+/// publisher uses those only while all its subscriptions have them, which the bridge's readers do not.
+fn is_buffer_channel(name: &str) -> bool {
+    let mut tokens = name.rsplit('/');
+    tokens.next() == Some("_buf_cpu") || tokens.next() == Some("_buf")
 }
 
 fn remote(mut found: Vec<Discovered>) -> Vec<Discovered> {
@@ -195,4 +202,15 @@ fn describe<'a>(
         let type_hash = if type_suffix.is_empty() { type_hash } else { TypeHash::default() };
         Some((guid, Endpoint { kind, name: name.to_owned(), type_name, type_hash, qos }))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_buffer_channels_of_lyrical_are_left_out() {
+        assert!(is_buffer_channel("/image/_buf_cpu") && is_buffer_channel("/image/_buf/a10f"));
+        assert!(!is_buffer_channel("/image") && !is_buffer_channel("/image_buf_cpu") && !is_buffer_channel("/_buf"));
+    }
 }

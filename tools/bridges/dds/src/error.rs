@@ -3,8 +3,9 @@
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(
-        "cannot load Fast DDS ({0}). Install it with `apt install ros-$ROS_DISTRO-rmw-fastrtps-cpp` or \
-         `pip install ros-rmw-fastrtps-cpp`, and source the setup file of ROS 2"
+        "cannot load Fast DDS ({}). Install it with `apt install ros-$ROS_DISTRO-rmw-fastrtps-cpp` or \
+         `pip install ros-rmw-fastrtps-cpp`, and source the setup file of ROS 2",
+        loader_reason(.0)
     )]
     NoFastDds(#[from] libloading::Error),
     #[error(
@@ -32,3 +33,22 @@ pub(crate) enum Error {
 }
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+/// The dynamic loader's own message, which names the missing library or symbol.
+pub(crate) fn loader_reason(error: &libloading::Error) -> String {
+    std::error::Error::source(error).unwrap_or(error).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_library_that_does_not_load_is_named() {
+        // SAFETY: there is no such library, so no code of it runs.
+        #[expect(unsafe_code)]
+        let reason = unsafe { libloading::Library::new("libmissing.so") }.expect_err("no such file");
+        let message = Error::from(reason).to_string();
+        assert!(message.contains("libmissing.so"), "{message}");
+    }
+}

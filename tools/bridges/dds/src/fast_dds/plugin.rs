@@ -2,7 +2,7 @@
 
 use super::interposition::{sockets, type_support};
 use super::sys;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, loader_reason};
 use libloading::Library;
 use std::ffi::{CStr, CString, OsString, c_char};
 use std::path::PathBuf;
@@ -69,7 +69,7 @@ pub(super) fn other_distribution() -> Error {
 /// `F` is a pointer to a function with the signature that `name` has.
 pub(super) unsafe fn function<F: Copy>(name: &str) -> Result<F> {
     // SAFETY: the plugin is loaded already and is never unloaded, so the pointer outlives this second handle.
-    unsafe { Ok(*Library::new(PLUGIN)?.get(name.as_bytes()).map_err(|reason| Error::Dds(reason.to_string()))?) }
+    unsafe { Ok(*Library::new(PLUGIN)?.get(name.as_bytes()).map_err(|reason| Error::Dds(loader_reason(&reason)))?) }
 }
 
 pub(super) fn c_string(text: &str) -> Result<CString> {
