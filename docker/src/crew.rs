@@ -72,6 +72,8 @@ fn start_bridge(options: &Options, side: Side) -> Result<Child> {
         "--allow=/flow_*",
         "--allow=/from_*",
         "--allow=/latched",
+        // The judge requires each sample, also those that a paused bridge finds beyond their publisher's depth.
+        "--topic=/*,congestion=block",
     ]);
     at(options.bridge.display(), command.spawn())
 }

@@ -12,7 +12,7 @@ use crate::frame::{Entry, Id, Item, Position, Receipt};
 use crate::interface::{MAX_SHORT_BYTES, Step, TooLong};
 use crate::upstream::Upstream;
 use crate::work::{POLL, Work};
-use shoal_bridge_core::local::cursor::{Cursor, End, Limits};
+use shoal_bridge_core::local::cursor::{Cursor, End, Limits, STALE_AGE};
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::stream::Stream;
 use shoal_bridge_core::policy::Budget;
@@ -21,9 +21,6 @@ use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::Result;
 use shoal_rmw::tools::{Demand, Peeked};
 use std::time::Duration;
-
-/// A message of this age that a newer one has replaced is outdated, and not merely part of a burst.
-const STALE_AGE: Duration = Duration::from_millis(500);
 
 /// A long best-effort message is skipped, whatever the depth, if another one is this much newer.
 const REPLACED_AFTER: Duration = Duration::from_millis(100);

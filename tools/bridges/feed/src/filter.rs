@@ -155,7 +155,7 @@ impl FilterQueues {
         if cursor.sequence >= cursor.bound {
             cursor.drop_to(self.unwanted_after(cursor.sequence).min(cursor.end_of_day(stream)));
         }
-        let mut found = cursor.message(stream, &Limits { newest: None, ..*limits }, out);
+        let mut found = cursor.message(stream, &Limits { newest: None, offered: None, ..*limits }, out);
         // Discard the message if it is in no queue: it was rejected or replaced.
         if let Ok(Some(replaced)) = found.as_mut().map(|it| it.take_if(|it| !self.queued.contains_key(&it.sequence))) {
             cursor.put_back();

@@ -6,11 +6,17 @@ use shoal_rmw::tools::Peeked;
 use shoal_rmw::{Ending, Result};
 use std::time::Duration;
 
+/// A message of this age that a newer one has replaced is outdated, and not merely part of a burst.
+pub const STALE_AGE: Duration = Duration::from_millis(500);
+
 /// Which messages have to cross the bridge.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     /// Only this many of the newest messages cross. `None`: all messages that the publisher still has cross.
     pub newest: Option<u64>,
+    /// The publisher's depth. A message beyond it crosses only within [`STALE_AGE`], whatever `newest` allows: DDS
+    /// would no longer have it, and it may be a command.
+    pub offered: Option<u64>,
     /// The smallest depth among the remote subscriptions, if they differ in depth.
     pub shallowest: Option<u64>,
     /// A message that is at most this old crosses even if it is not among the `newest`, so that a burst is complete.
@@ -167,7 +173,7 @@ impl Cursor {
         let is_older_than = |limit: Option<Duration>| limit.is_some_and(|limit| found.age > limit);
         if found.sequence <= replaced && is_older_than(limits.burst) {
             self.drop_to(replaced);
-        } else if is_older_than(limits.max_age) {
+        } else if is_older_than(limits.max_age) || is_stale(stream, limits, &found)? {
             self.drop_to(found.sequence);
         } else {
             self.sequence = found.sequence;
@@ -192,4 +198,10 @@ impl Cursor {
             _ => Ok(0),
         }
     }
+}
+
+fn is_stale(stream: &impl Stream, limits: &Limits, message: &Peeked) -> Result<bool> {
+    let is_beyond = |depth: &u64| message.age > STALE_AGE && stream.head().saturating_sub(message.sequence) >= *depth;
+    let Some(depth) = limits.offered.filter(is_beyond) else { return Ok(false) };
+    Ok(!stream.is_keyed() || stream.replaced(message.sequence - 1, stream.head(), depth)?.last >= message.sequence)
 }

@@ -1,7 +1,7 @@
 //! The local side in a real domain, with a time that the tests choose.
 
 use super::client::{EarlyRequests, ProxyClient};
-use super::cursor::{Cursor, End, Limits};
+use super::cursor::{Cursor, End, Limits, STALE_AGE};
 use super::graph::{MAX_PROXIES, TypeHashes, slots_for_proxies};
 use super::leases::{Heartbeat, Leases};
 use super::outbound::{LocalPublisher, Outbound, Sending};
@@ -111,6 +111,10 @@ fn a_cursor_skips_and_counts_what_the_limits_leave_out() {
     assert_eq!(read(Limits { burst: Some(Duration::MAX), ..newest }), (vec![1, 2, 3, 4, 5], 0));
     assert_eq!(read(Limits { burst: Some(Duration::ZERO), ..newest }), (vec![4, 5], 3));
     assert_eq!(read(Limits { max_age: Some(Duration::ZERO), ..Limits::default() }), (vec![], 5));
+    let published = std::time::Instant::now();
+    shoal_test_support::until("stale messages", || published.elapsed() > STALE_AGE);
+    assert_eq!(read(Limits { offered: Some(1), ..newest }), (vec![5], 4));
+    assert_eq!(read(Limits { offered: Some(3), ..Limits::default() }), (vec![3, 4, 5], 2));
 }
 
 #[test]

@@ -327,9 +327,9 @@ impl Publication {
     fn limits(&self, policy: &Policy, relays: &Relays<Id>) -> Limits {
         let requested = || self.local.relays(relays).map(Relay::qos);
         let is_reliable = requested().any(|qos| qos.reliability == Reliability::Reliable);
-        let keeps_all = self.local.qos.history == History::KeepAll
-            || self.local.progress.journal.is_some()
-            || requested().any(is_lossless);
+        let offers_all = self.local.qos.history == History::KeepAll || self.local.progress.journal.is_some();
+        let keeps_all = offers_all || requested().any(is_lossless);
+        let is_replaceable = !offers_all && policy.congestion != Some(Congestion::Block);
         let is_complete = policy.congestion == Some(Congestion::Block)
             || (is_reliable && keeps_all && !policy.drops())
             || (is_lossless(&self.local.qos) && requested().any(is_lossless));
@@ -346,6 +346,7 @@ impl Publication {
         let shallowest = requested().filter_map(wanted_alone).min();
         Limits {
             newest,
+            offered: is_replaceable.then(|| kept(self.local.qos.history, self.local.qos.depth).max(1).into()),
             shallowest: shallowest.filter(|_| requested().filter_map(wanted_alone).max() != shallowest),
             max_age: policy.max_age,
             burst: offered.map(|_| BURST),

@@ -4,6 +4,7 @@ use crate::common::services::{echo, response};
 use crate::common::*;
 use crate::pair::{Pair, pair, until_matched, until_taken};
 use crate::running::until;
+use shoal_bridge_core::local::cursor::STALE_AGE;
 use shoal_rmw::{JournalOptions, Publisher, Qos, Reliability};
 use shoal_test_support::TempDir;
 
@@ -15,7 +16,7 @@ fn send_all(publisher: &Publisher, bodies: &[Vec<u8>]) {
 
 /// Sends before, during and after a fault, twice.
 fn nothing_is_lost(begin: fn(&mut Pair), end: fn(&mut Pair)) {
-    let mut pair = pair(&[], &[]);
+    let mut pair = pair(&["--topic", "/*,congestion=block"], &[]);
     let topics = [("/volatile", depth(1)), ("/latched", latched(1))].map(|(name, qos)| {
         (publisher(&pair.robot.node, name, qos), subscription(&pair.laptop.node, name, Qos { depth: 1000, ..qos }))
     });
@@ -43,6 +44,23 @@ fn nothing_is_lost(begin: fn(&mut Pair), end: fn(&mut Pair)) {
         }
         assert!(topics.iter().all(|(_, subscription)| until_taken(subscription, 150) == bodies), "round {round}");
     }
+}
+
+#[test]
+fn a_command_that_the_publishers_depth_has_replaced_does_not_reach_a_deep_subscription_after_an_outage() {
+    let mut pair = pair(&[], &[]);
+    let commands = publisher(&pair.robot.node, "/cmd_vel", depth(1));
+    let base = subscription(&pair.laptop.node, "/cmd_vel", depth(10));
+    until_matched(&commands, 1);
+    send(&commands, [0]);
+    until_taken(&base, 1);
+    pair.robot.until_counted("/cmd_vel", 1);
+    pair.robot.bridge = None;
+    send_all(&commands, &[vec![1], vec![2], vec![3]]);
+    let published = std::time::Instant::now();
+    until("stale commands", || (published.elapsed() > STALE_AGE).then_some(()));
+    pair.robot.start_bridge();
+    assert_eq!(until_taken(&base, 1), [[3]]);
 }
 
 #[test]
