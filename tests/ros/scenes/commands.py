@@ -11,14 +11,14 @@ from .stage import Stage
 def goals(stage: Stage) -> None:
     """Every second goal is canceled, while either bridge is killed or the link is cut.
 
-    No goal may run twice, and each gets its result. After a kill, a goal that has not run may get STATUS_UNKNOWN.
+    No goal may run twice, and each gets its result. After a kill, a goal that has not run may get no response.
     Requests that the client's bridge had not recorded need a warning, and a new server in the client's graph.
     """
     robot, laptop = stage.host("robot"), stage.host("laptop")
     link = stage.link(robot, laptop)
     starts = [lambda: stage.bridge(robot, listen=link), lambda: stage.bridge(laptop, connect=link)]
     bridges = [start() for start in starts]
-    orders = Orders(stage, "remote", stage.node(laptop, "commands.order"), stage.node(robot, "commands.drive"))
+    orders = Orders(stage, "drive", stage.node(laptop, "commands.order"), stage.node(robot, "commands.drive"))
 
     for fault in range(stage.options.goals // GOALS_PER_FAULT):
         orders.send()
@@ -27,7 +27,7 @@ def goals(stage: Stage) -> None:
             stage.kill_bridge(bridges[victim])
             time.sleep(stage.random.uniform(0, 2))
             bridges[victim] = starts[victim]()
-            stage.wait(lambda: orders.missing_after_restart(bridges[1]) if victim == 1 else orders.missing())
+            stage.wait(orders.missing_after_fault)
         else:
             link.cut()
             time.sleep(stage.random.uniform(0, stage.options.longest_outage))

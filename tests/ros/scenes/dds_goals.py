@@ -5,7 +5,7 @@ from support.case import case
 
 from .dds import robot_and_laptop, start_bridge
 from .network import Host
-from .orders import CANCELED, GOALS_PER_FAULT, SUCCEEDED, UNKNOWN, Orders
+from .orders import CANCELED, GOALS_PER_FAULT, SUCCEEDED, Orders
 from .stage import Stage
 
 #: Fast DDS gives up a peer after 20 s without an announcement, and there is one every 3 s.
@@ -29,15 +29,14 @@ def both_directions(stage: Stage, robot: Host, laptop: Host) -> list[Orders]:
 def goals(stage: Stage) -> None:
     """Every second goal is canceled, and no goal may run twice.
 
-    After an outage within the lease, each goal has its result. Otherwise a local client gets each result, or
-    STATUS_UNKNOWN for a goal that has not run. A request that a killed bridge had not recorded needs a warning, and a
-    new server in the graph. A client on DDS gets each result, a rejection for a goal that has not run, or
-    STATUS_UNKNOWN. If that goal has run, the bridge has to log a lost request. In each direction, one more goal runs
+    After an outage within the lease, each goal has its result. Otherwise a goal that has not run may be rejected, or
+    get no response. A goal that has run gets its result, unless the bridge logs that it has lost a request. A request
+    that a killed bridge had not recorded also needs a new server in the graph. In each direction, one more goal runs
     throughout each fault and gets its result.
     """
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
-    both = outward, inward = both_directions(stage, robot, laptop)
+    both = both_directions(stage, robot, laptop)
     for fault in range(stage.options.goals // GOALS_PER_FAULT):
         for orders in both:
             orders.client.ask("hold")
@@ -60,8 +59,8 @@ def goals(stage: Stage) -> None:
             link.mend()
         # On a busy machine, an outage lasts longer than planned.
         if is_kill or time.monotonic() - begun > SHORTEST_LEASE:
-            stage.wait(lambda: outward.missing_after_restart(bridge) if is_kill else outward.missing())
-            stage.wait(inward.missing)
+            for orders in both:
+                stage.wait(orders.missing_after_fault)
         else:
             for orders in both:
                 orders.wait_until_all_have_run()
@@ -70,14 +69,13 @@ def goals(stage: Stage) -> None:
             status = orders.client.ask("release")
             stage.check(status == CANCELED, f"the held {orders.name} goal has the status {status}")
 
-    outward.check()
-    logs = [it.errors() for it in stage.processes if "dds-bridge" in it.label]
-    inward.check(lost_results="".join(logs).count("was lost, and gets the status UNKNOWN"))
+    for orders in both:
+        orders.check()
 
 
 @case("dds-one-way")
 def one_way_outage(stage: Stage) -> None:
-    """The laptop stops hearing the robot, so the lease ends only there. Both clients still get an answer."""
+    """The laptop stops hearing the robot, so the lease ends only there. The clients get only true answers."""
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
     outward, inward = both_directions(stage, robot, laptop)
@@ -92,8 +90,9 @@ def one_way_outage(stage: Stage) -> None:
     link.mend([laptop])
     status = outward.client.ask("result")
     stage.check(status == SUCCEEDED, f"the goal that has ended during the outage has the status {status}")
+    stage.wait(lambda: not inward.given_up("get_result") and "the bridge has not logged the lost request for a result")
     answers = inward.client.ask("answers")
-    stage.check(answers == {"accepted": False, "canceling": 0, "status": UNKNOWN}, f"lost requests have got {answers}")
+    stage.check(answers == {"accepted": False, "canceling": 0, "has_result": False}, f"lost requests got {answers}")
     log = bridge.errors()
     stage.check("during an interruption" in log, "the bridge has not logged the interruption")
-    stage.note("a result is fetched again; a lost goal, cancel and request for a result are answered")
+    stage.note("a result is fetched again; a lost goal and cancel are rejected; no result is invented")

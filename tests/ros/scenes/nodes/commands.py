@@ -117,9 +117,9 @@ def order(action: str = "drive") -> None:
             cancel, result = held.result().cancel_goal_async(), held.result().get_result_async()
             tell("called")
         elif request == "answers":
-            spin_until(lambda: goal.done() and cancel.done() and result.done(), "the answers to three calls")
+            spin_until(lambda: goal.done() and cancel.done(), "the answers to the goal and the cancel")
             tell({"accepted": goal.result().accepted, "canceling": len(cancel.result().goals_canceling),
-                  "status": result.result().status})
+                  "has_result": result.done()})
         elif request in ("release", "result"):
             if request == "release":
                 held.result().cancel_goal_async()

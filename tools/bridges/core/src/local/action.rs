@@ -4,18 +4,31 @@
 //! services begin with the same fields for every action type, so the bridge can read and build them.
 
 use crate::endpoint::HEADER;
-use shoal_rmw::action_names::{self, CANCEL_GOAL, GET_RESULT, SEND_GOAL};
+use shoal_rmw::action_names::{self, CANCEL_GOAL, GET_RESULT, SEND_GOAL, STATUS};
+use shoal_rmw::{Context, Durability, Kind, Node, Qos, Result, Subscription, SubscriptionOptions, TypeInfo, graph};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a bridge checks whether a server lists a goal. The server may be busy, or its status may be on its way.
+pub const LISTING_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Why a goal gets no response after that time.
+pub const NOT_LISTED: &str = "it was lost, or its response was, and the server does not list the goal";
 
 const GOAL_ID: usize = 16;
 const STAMP: usize = 8;
+
+/// The bytes of a sequence's length, and the alignment of a stamp.
+const WORD: usize = 4;
 
 /// What to do with a call whose response is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recovery {
     /// Send the request again. It asks for a result, or cancels one goal.
     Repeat,
-    /// Answer with [`presume_accepted`]. A goal cannot be resent: the server might reject it, run it twice, or fail.
-    Accept,
+    /// Answer with the [`acceptance`], if any. A goal cannot be resent: the server might reject it, run it twice, or fail.
+    LookUp,
     /// The call gets no response.
     GiveUp,
 }
@@ -31,7 +44,7 @@ impl Recovery {
         match service_of(group) {
             Some(GET_RESULT) => Self::Repeat,
             Some(CANCEL_GOAL) if cancels_one_goal(request) => Self::Repeat,
-            Some(SEND_GOAL) => Self::Accept,
+            Some(SEND_GOAL) => Self::LookUp,
             _ => Self::GiveUp,
         }
     }
@@ -43,11 +56,9 @@ fn cancels_one_goal(request: &[u8]) -> bool {
     fields.is_some_and(|(id, stamp)| id != [0; GOAL_ID] && stamp == [0; STAMP])
 }
 
-/// The serialized response to a goal. Its stamp is zero.
-pub fn goal_response(is_accepted: bool) -> Vec<u8> {
-    let mut response = vec![0, 1, 0, 0, is_accepted.into(), 0, 0, 0];
-    response.extend([0; STAMP]);
-    response
+/// The serialized response to a goal that no server has got.
+pub fn rejected_goal() -> Vec<u8> {
+    [&[0, 1, 0, 0, false.into(), 0, 0, 0][..], &[0; STAMP]].concat()
 }
 
 /// The serialized response to a cancel that has changed nothing: `ERROR_REJECTED`, and no goals.
@@ -55,24 +66,71 @@ pub fn rejected_cancel() -> Vec<u8> {
     vec![0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]
 }
 
-/// A serialized request that each server answers with `STATUS_UNKNOWN`, and with an empty result of the right type.
-pub fn request_for_unknown_result() -> Vec<u8> {
-    [&[0, 1, 0, 0][..], &[0xff; GOAL_ID]].concat()
+/// The start of a serialized goal request, which identifies the goal.
+pub fn goal_of(request: &[u8]) -> &[u8] {
+    request.get(..HEADER + GOAL_ID).unwrap_or(request)
 }
 
-/// The response to a goal that may be running. With it the client can cancel the goal and ask for the result. A server
-/// that does not have the goal answers that with `STATUS_UNKNOWN`.
-pub fn presume_accepted(service: &str) -> Vec<u8> {
-    log::warn!(
-        "a goal to {service:?} or its response was lost. The goal is reported as accepted, and its result has the \
-         status UNKNOWN if the server does not have it"
-    );
-    goal_response(true)
+/// The serialized response to a goal request, if the status of the action lists that goal. A server lists only the
+/// goals that it has accepted. `service` is the name in the domain.
+pub fn acceptance(context: &Arc<Context>, service: &str, request: &[u8]) -> Option<Vec<u8>> {
+    let goal = request.get(HEADER..HEADER + GOAL_ID)?;
+    let topic = action_names::join(action_names::strip_part(service, SEND_GOAL)?, STATUS);
+    let statuses = latest_statuses(context, &topic).inspect_err(|reason| log::warn!("cannot read {topic:?}: {reason}"));
+    statuses.ok()?.iter().find_map(|status| {
+        let stamp = stamp_of(goal, status.get(HEADER..)?)?;
+        // The stamp has the byte order that the header of the status names.
+        Some([&status[..2], &[0, 0, true.into(), 0, 0, 0], stamp].concat())
+    })
+}
+
+/// Finds a goal in the body of a status message, where each goal has its ID, its stamp, and a byte for its state.
+fn stamp_of<'a>(goal: &[u8], status: &'a [u8]) -> Option<&'a [u8]> {
+    let mut id = WORD;
+    loop {
+        let stamp = (id + GOAL_ID).next_multiple_of(WORD);
+        if status.get(id..id + GOAL_ID)? == goal {
+            return status.get(stamp..stamp + STAMP);
+        }
+        id = stamp + STAMP + 1;
+    }
+}
+
+/// The latched message of each server. The node is not marked as remote, so that it also reads the proxies of servers.
+fn latest_statuses(context: &Arc<Context>, topic: &str) -> Result<Vec<Vec<u8>>> {
+    let servers = graph::endpoints(context, Kind::Publisher, topic)?;
+    let Some(first) = servers.first() else { return Ok(Vec::new()) };
+    let node = Node::new_passive(context, "_shoal_bridge_goals", "/", BTreeSet::new())?;
+    let ty = TypeInfo { name: first.type_name.clone(), hash: first.type_hash, fixed_size: None, loanable_size: None };
+    let qos = Qos { durability: Durability::TransientLocal, depth: servers.len() as u32, ..Qos::DEFAULT };
+    let subscription = Subscription::new(&node, topic, ty, qos, SubscriptionOptions::default())?;
+    let mut statuses = Vec::new();
+    for _ in &servers {
+        let mut status = Vec::new();
+        statuses.extend(subscription.take_serialized(&mut status)?.map(|_| status));
+    }
+    Ok(statuses)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shoal_test_fixtures::actions::list_goals;
+    use shoal_test_fixtures::{context, domain, node};
+
+    #[test]
+    fn only_a_goal_that_a_local_or_remote_server_lists_is_accepted() {
+        let domain = domain();
+        let bridge = context(domain);
+        let response = |goal| acceptance(&bridge, "/a/_action/send_goal", &[&[0, 1, 0, 0][..], &[goal; 20]].concat());
+        assert_eq!(response(1), None);
+        let servers = [node(&context(domain), "local"), Node::new_remote(&bridge, "remote", "/", 5).expect("a node")];
+        let _statuses = [list_goals(&servers[0], "/a", &[1]), list_goals(&servers[1], "/a", &[2, 5, 3])];
+        for goal in 1..=3 {
+            assert_eq!(response(goal), Some([[0, 1, 0, 0, 1, 0, 0, 0], [goal + 100; STAMP]].concat()));
+        }
+        assert_eq!(response(4), None);
+    }
 
     #[test]
     fn only_the_cancel_of_one_goal_is_repeated() {

@@ -49,8 +49,8 @@ pub(crate) struct Reply {
 pub(crate) enum Step {
     /// Send this request to the local service again.
     Request(Vec<u8>),
-    /// Report the goal as accepted, because sending it twice is not safe.
-    Accept,
+    /// Respond once the server lists this goal, because sending it twice is not safe.
+    LookUp(Vec<u8>),
     /// Send this response to the client again.
     Respond(Vec<u8>),
     /// No bridge has passed the request on, and its content is not known.
@@ -124,7 +124,7 @@ impl ActionCalls {
         }
         let step = match Recovery::of(service, request) {
             Recovery::Repeat if request.len() <= MAX_MESSAGE_BYTES => Some(Step::Request(request.to_vec())),
-            Recovery::Accept => Some(Step::Accept),
+            Recovery::LookUp => Some(Step::LookUp(action::goal_of(request).to_vec())),
             _ => None,
         };
         // Forget this client's calls with the same or a higher number. Either a device with fixed GUIDs has restarted
@@ -165,10 +165,12 @@ impl ActionCalls {
 
     pub(crate) fn record_response(&mut self, now: Time, id: RequestId, response: &[u8]) {
         let Some(mut call) = self.remove(id) else { return };
+        let is_looked_up =
+            matches!((&call.step, call.state), (Step::LookUp(_), State::Returned(at)) if now - at >= REMATCH_DELAY);
         if response.len() <= MAX_MESSAGE_BYTES {
             call.step = Step::Respond(response.to_vec());
         }
-        if matches!(call.state, State::Open) {
+        if is_looked_up || matches!(call.state, State::Open) {
             call.state = State::Answered(now);
         }
         let client = call.reply.id.client;
@@ -191,8 +193,9 @@ impl ActionCalls {
         }
     }
 
-    /// Returns the calls to continue now, and drops those that have expired. Call this each second.
-    pub(crate) fn take_due(&mut self, now: Time, is_reachable: impl Fn(Guid) -> bool) -> Vec<(Reply, Step)> {
+    /// Returns the calls to continue now, and drops those that have expired. Call this each second. A goal is returned
+    /// each time until it has a response, and the third value says that this time is the last.
+    pub(crate) fn take_due(&mut self, now: Time, is_reachable: impl Fn(Guid) -> bool) -> Vec<(Reply, Step, bool)> {
         self.clients.retain(|client, (_, reachable)| {
             if is_reachable(*client) {
                 *reachable = now;
@@ -217,8 +220,10 @@ impl ActionCalls {
                 State::Interrupted(_) => call.state = State::Returned(now),
                 State::Returned(at) if now - at >= REMATCH_DELAY && *count < CLIENT_DEPTH / 2 => {
                     *count += 1;
-                    call.state = State::Open;
-                    due.push((call.reply, call.step.clone()));
+                    if !matches!(call.step, Step::LookUp(_)) {
+                        call.state = State::Open;
+                    }
+                    due.push((call.reply, call.step.clone(), now - at >= action::LISTING_TIMEOUT));
                 }
                 _ => {}
             }
@@ -259,7 +264,7 @@ mod tests {
 
     fn steps(action_calls: &mut ActionCalls, now: Time) -> Vec<Step> {
         assert!(action_calls.take_due(now, |_| true).is_empty());
-        action_calls.take_due(now + REMATCH_DELAY, |_| true).into_iter().map(|(_, step)| step).collect()
+        action_calls.take_due(now + REMATCH_DELAY, |_| true).into_iter().map(|(_, step, _)| step).collect()
     }
 
     #[test]
@@ -271,7 +276,10 @@ mod tests {
         killed.record_request(at(0), "/stop", reply(2, 1), &[4]);
         killed.record_request(at(0), "/a/_action/get_result", reply(3, 1), &[5]);
         let mut next = successor(killed);
-        assert_eq!(steps(&mut next, at(0)), [Step::Request(vec![5]), Step::Accept, Step::Respond(vec![2])]);
+        assert_eq!(steps(&mut next, at(0)), [Step::Request(vec![5]), Step::LookUp(vec![3]), Step::Respond(vec![2])]);
+        let goals = next.take_due(at(0) + action::LISTING_TIMEOUT, |_| true);
+        assert!(matches!(&goals[..], [(_, Step::LookUp(_), true)]));
+        next.record_response(at(0) + REMATCH_DELAY, reply(1, 2).id, &[6]);
         assert_eq!(steps(&mut next, at(9000)), []);
     }
 

@@ -15,12 +15,13 @@ use crate::payload::Payload;
 use crate::writer::Responder;
 use action_calls::{ActionCalls, Reply, Step};
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::local::action::{self, presume_accepted};
+use shoal_bridge_core::local::action;
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient};
+use shoal_bridge_core::local::recorded::warn_of_no_response;
 use shoal_bridge_core::losses;
 use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::action_names::{CANCEL_GOAL, GET_RESULT, SEND_GOAL};
+use shoal_rmw::action_names::{CANCEL_GOAL, SEND_GOAL};
 use shoal_rmw::{Gid, Kind, Node};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -252,24 +253,24 @@ impl IncomingCalls {
         }
     }
 
-    /// Answers a missed request of an action client with a failure. The client would otherwise wait forever.
+    fn give_up(&mut self, service: &str, reply: Reply, reason: &str) {
+        warn_of_no_response(service, reason);
+        self.action_calls.give_up(reply.id);
+    }
+
+    /// Rejects a missed goal or cancel, which has had no effect. The client would otherwise wait forever.
     fn fail_missed(&mut self, now: Time, service: String, reply: Reply) {
         let client = reply.id.client;
         match action::service_of(&service) {
             Some(SEND_GOAL) => {
                 losses::warn(now, &service, "a goal of a DDS client was lost, and is rejected");
-                self.respond(now, client, reply, Payload(action::goal_response(false)));
+                self.respond(now, client, reply, Payload(action::rejected_goal()));
             }
             Some(CANCEL_GOAL) => {
                 losses::warn(now, &service, "a cancel of a DDS client was lost, and is rejected. The goal continues");
                 self.respond(now, client, reply, Payload(action::rejected_cancel()));
             }
-            Some(GET_RESULT) => {
-                let text = "a request of a DDS client was lost, and gets the status UNKNOWN. The goal may still run";
-                losses::warn(now, &service, text);
-                self.send(now, Request { service, reply, body: Payload(action::request_for_unknown_result()) });
-            }
-            _ => self.action_calls.give_up(reply.id),
+            _ => self.give_up(&service, reply, "it was lost, and the bridge does not know its goal"),
         }
     }
 
@@ -277,20 +278,25 @@ impl IncomingCalls {
     /// service could answer it, or if `may_be_answered_elsewhere` returns true for its client and service.
     pub(crate) fn continue_interrupted(&mut self, now: Time, may_be_answered_elsewhere: impl Fn(Guid, &str) -> bool) {
         let is_reachable = |client| self.proxies.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
-        for (reply, step) in self.action_calls.take_due(now, is_reachable) {
+        for (reply, step, is_last_time) in self.action_calls.take_due(now, is_reachable) {
             let client = reply.id.client;
             let service = self.proxies[&client].service().to_owned();
             match step {
                 Step::Request(body) => self.send(now, Request { service, reply, body: Payload(body) }),
-                Step::Accept => self.respond(now, client, reply, Payload(presume_accepted(&service))),
+                Step::LookUp(goal) => {
+                    match action::acceptance(self.proxies[&client].client().context(), &service, &goal) {
+                        Some(response) => self.respond(now, client, reply, Payload(response)),
+                        None if is_last_time => self.give_up(&service, reply, action::NOT_LISTED),
+                        None => {}
+                    }
+                }
                 Step::Respond(response) => self.respond(now, client, reply, Payload(response)),
                 Step::Missed if self.by_name[&service].len() > 1 || may_be_answered_elsewhere(client, &service) => {
                     self.action_calls.give_up(reply.id);
                 }
                 // A response to Cyclone DDS needs a header from the request, which the bridge never got.
                 Step::Missed if client.participant().is_cyclone() => {
-                    losses::warn(now, &service, "a request of a Cyclone DDS client was lost, and gets no response");
-                    self.action_calls.give_up(reply.id);
+                    self.give_up(&service, reply, "it was lost, and Cyclone DDS needs its header");
                 }
                 Step::Missed => self.fail_missed(now, service, reply),
             }

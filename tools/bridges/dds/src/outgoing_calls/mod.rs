@@ -2,7 +2,7 @@
 //!
 //! Each local client has a mirror on DDS, and each DDS service has a proxy service in the domain. A request is written
 //! once, and DDS retransmits it until the service has it. So it is executed at most once. If a DDS lease expires or the
-//! bridge restarts meanwhile, the call's [`Recovery`] decides: repeat it, report a goal as accepted, or give up.
+//! bridge restarts meanwhile, the call's [`Recovery`] decides: repeat it, look a goal up, or give up.
 //!
 //! A local client may be destroyed before the bridge has read its request. With `--forward` or a `node:` rule, that
 //! request may reach only local services.
@@ -81,7 +81,7 @@ impl ClientMirror {
 }
 
 fn is_goal_to(name: &str, call: &Call) -> bool {
-    *call.group == *name && call.recovery() == Recovery::Accept
+    *call.group == *name && call.recovery() == Recovery::LookUp
 }
 
 fn give_up(call: &Call, reason: &str) -> Attempt {
@@ -96,8 +96,11 @@ pub(crate) struct OutgoingCalls {
     open: RecordedCalls<Guid>,
     /// The services that have returned after an interruption with calls pending, and when.
     returned: HashMap<Arc<str>, Time>,
-    /// The goals that were open when one of several servers left, and until when another server may still answer them.
+    /// The goals whose response may be lost, and until when the bridge waits for one before it looks them up.
     pending_goals: HashMap<CallId, Time>,
+    /// The goals that were looked up in vain, and since when.
+    unlisted_goals: HashMap<CallId, Time>,
+    context: Arc<Context>,
     /// The responses for which there was no shared memory, and when they were last tried.
     undelivered: Vec<(CallId, Payload, Time)>,
     started: Time,
@@ -126,6 +129,8 @@ impl OutgoingCalls {
             open,
             returned: HashMap::new(),
             pending_goals: HashMap::new(),
+            unlisted_goals: HashMap::new(),
+            context: context.clone(),
             undelivered: Vec::new(),
             started: now,
             checkpoint,
@@ -186,7 +191,7 @@ impl OutgoingCalls {
     pub(crate) fn remove_service(&mut self, now: Time, guid: Guid, name: &str) {
         let mut unanswered = 0;
         for call in self.open.remove(now, name, &guid) {
-            if call.recovery() == Recovery::Accept {
+            if call.recovery() == Recovery::LookUp {
                 self.open.reopen(now, call);
             } else {
                 unanswered += 1;
@@ -262,15 +267,22 @@ impl OutgoingCalls {
                 return Attempt::Later;
             }
             // Only a repeatable request (for a result, or to cancel one goal) is sent twice or late. Otherwise the
-            // bridge answers a goal itself: as accepted if the server may have it, or as rejected. Other calls fail.
+            // bridge answers a goal itself: as accepted if the server lists it, or as rejected if it was never sent.
             let was_sent = call.first_sent.is_some() && mirror.sent.may_include(&call.info);
             let response = match call.recovery() {
                 Recovery::Repeat => return mirror.send(call),
                 _ if !was_sent && now - call.taken < SEND_TIMEOUT => return mirror.send(call),
-                Recovery::Accept if was_sent => action::presume_accepted(&call.group),
-                Recovery::Accept => {
+                Recovery::LookUp if was_sent => match action::acceptance(&self.context, &call.group, &call.request) {
+                    Some(response) => response,
+                    None if now - *self.unlisted_goals.entry(call.id()).or_insert(now) < action::LISTING_TIMEOUT => {
+                        self.pending_goals.insert(call.id(), now);
+                        return Attempt::Sent;
+                    }
+                    None => return give_up(call, action::NOT_LISTED),
+                },
+                Recovery::LookUp => {
                     log::warn!("a goal to {:?} is rejected, because it could not be sent in time", call.group);
-                    action::goal_response(false)
+                    action::rejected_goal()
                 }
                 Recovery::GiveUp if was_sent => {
                     return give_up(call, "it may have been executed before an interruption");
@@ -352,6 +364,7 @@ impl OutgoingCalls {
             give_up(call, "its client is not on DDS")
         });
         self.open.tidy(now, |client| self.mirrors.contains_key(client));
+        self.unlisted_goals.retain(|goal, _| self.open.services.open_calls().any(|call| call.id() == *goal));
         for (goal, until) in std::mem::take(&mut self.pending_goals) {
             if now < until {
                 self.pending_goals.insert(goal, until);

@@ -3,6 +3,7 @@
 use super::*;
 use crate::testing::{at, checkpoint, endpoint, nodes, payload};
 use shoal_rmw::{GuardCondition, Kind, Qos};
+use shoal_test_fixtures::actions::list_goals;
 use shoal_test_fixtures::services::response;
 use shoal_test_fixtures::{Bytes, client};
 use std::cell::RefCell;
@@ -130,19 +131,19 @@ fn across_an_interruption(name: &str, is_restart: bool) -> (Vec<u8>, Option<u8>)
 #[test]
 fn the_next_bridge_sends_what_was_never_sent_and_repeats_only_what_changes_nothing() {
     assert_eq!(across_an_interruption("/stop", true), (vec![1, 2], None));
-    assert_eq!(across_an_interruption("/a/_action/send_goal", true), (vec![1, 2], Some(true.into())));
+    assert_eq!(across_an_interruption("/a/_action/send_goal", true), (vec![1, 2], None));
     assert_eq!(across_an_interruption("/a/_action/get_result", true), (vec![1, 1, 2], None));
 }
 
 #[test]
 fn the_calls_of_an_action_continue_when_its_server_returns() {
     assert_eq!(across_an_interruption("/stop", false), (vec![1], None));
-    assert_eq!(across_an_interruption("/a/_action/send_goal", false), (vec![1], Some(true.into())));
+    assert_eq!(across_an_interruption("/a/_action/send_goal", false), (vec![1], None));
     assert_eq!(across_an_interruption("/a/_action/get_result", false), (vec![1, 1, 2], None));
 }
 
 #[test]
-fn a_remaining_server_has_time_to_reject_a_goal_when_another_one_leaves() {
+fn when_a_server_leaves_a_goal_gets_the_response_of_another_or_is_accepted_once_it_is_listed() {
     const NAME: &str = "/a/_action/send_goal";
     let (local, remote) = nodes();
     let (mut calls, client) = (start(&remote, checkpoint(&remote)), client(&local, NAME));
@@ -151,14 +152,20 @@ fn a_remaining_server_has_time_to_reject_a_goal_when_another_one_leaves() {
         calls.add_service(at(0), Guid([number; 16]), &remote, &service).expect("a proxy");
     }
     calls.add_client(client.gid(), Box::new(FakeCaller(Sent::default(), at(0))));
-    let [rejected, unanswered] = [1, 2].map(|goal| client.send(&Bytes(vec![goal])).expect("sent"));
+    let [rejected, listed, _unlisted] = [1, 2, 3].map(|goal| client.send(&Bytes(vec![goal; 16])).expect("sent"));
     calls.take_requests(at(0), NAME);
     calls.send_requests(at(0));
     calls.remove_service(at(0), Guid([0; 16]), NAME);
     calls.send_requests(at(0));
     calls.forward_response(at(100), client.gid(), 101, payload(0));
     assert_eq!([response(&client), response(&client)], [Some((vec![0], rejected)), None]);
-    calls.expire(at(0) + RESEND_DELAY);
-    calls.send_requests(at(0) + RESEND_DELAY);
-    assert_eq!(response(&client).map(|(body, sequence)| (body[0], sequence)), Some((1, unanswered)));
+    let mut check = |now| {
+        calls.expire(now);
+        calls.send_requests(now);
+        (response(&client).map(|(body, sequence)| (body[0], sequence)), calls.open.services.open_calls().count())
+    };
+    assert_eq!(check(at(0) + RESEND_DELAY), (None, 2));
+    let _status = list_goals(&remote, "/a", &[2]);
+    assert_eq!(check(at(1000) + RESEND_DELAY), (Some((1, listed)), 1));
+    assert_eq!(check(at(0) + RESEND_DELAY + action::LISTING_TIMEOUT), (None, 0));
 }

@@ -10,7 +10,7 @@ use crate::format::attachment::{ALREADY_ANSWERED, Attachment, CallHeader, asks_f
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Serialized;
-use shoal_bridge_core::local::action::{Recovery, presume_accepted};
+use shoal_bridge_core::local::action::{Recovery, acceptance};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
 use shoal_bridge_core::time::{Time, timestamp};
 use shoal_rmw::{Context, Gid, Node, Waitable};
@@ -58,11 +58,11 @@ fn recover(proxy: &mut ProxyClient<Pending>, request: Pending) {
             // If this fails, the caller's bridge repeats the request.
             let _ = proxy.send(&Serialized { bytes: &bytes, relayed: None }, request);
         }
-        Recovery::Accept => {
-            reply(
-                &request,
-                Answer { payload: presume_accepted(proxy.service()).into(), source_timestamp: timestamp() },
-            );
+        Recovery::LookUp => {
+            // Without a reply, the caller's bridge repeats the request for a while.
+            if let Some(response) = acceptance(proxy.client().context(), proxy.service(), &bytes) {
+                reply(&request, Answer { payload: response.into(), source_timestamp: timestamp() });
+            }
         }
         Recovery::GiveUp => refuse(request, "it may have been executed, but the bridge there has lost the response"),
     }

@@ -22,6 +22,7 @@ use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::files::LeftFile;
+use shoal_bridge_core::local::action::{NOT_LISTED, Recovery};
 use shoal_bridge_core::local::recorded::RecordedCalls;
 use shoal_bridge_core::local::services::{Attempt, Call, CallId, ProxyServices};
 use shoal_bridge_core::member::Site;
@@ -126,6 +127,8 @@ fn reason_to_give_up(now: Time, call: &Call, is_deduplicated: bool, failures: u3
         None
     } else if call.first_sent.is_some() && !is_deduplicated && !call.may_repeat() {
         Some("it was lost, or its response was, and rmw_zenoh_cpp would execute it twice")
+    } else if failures >= MAX_FAILURES && call.recovery() == Recovery::LookUp {
+        Some(NOT_LISTED)
     } else if failures >= max_failures {
         Some("the other side refuses it")
     } else if now - call.taken > LONGEST_CALL {

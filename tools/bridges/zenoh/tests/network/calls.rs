@@ -253,24 +253,29 @@ fn after_the_death_of_the_bridge_of_a_service_no_request_is_executed_twice() {
 }
 
 #[test]
-fn after_the_death_of_the_bridge_of_an_action_its_goal_counts_as_accepted_and_its_cancel_is_repeated() {
+fn after_the_death_of_the_bridge_of_an_action_only_a_listed_goal_is_accepted_and_its_cancel_is_repeated() {
     let mut pair = pair(&PATIENT, &PATIENT);
     let [(goals, sender), (cancels, canceler)] =
         ["/drive/_action/send_goal", "/drive/_action/cancel_goal"].map(|name| call_ends(&pair, name));
     let cancel = [[7; 8], [7; 8], [0; 8]].concat();
-    ask(&sender, 5);
+    let [_, listed] = [5, 6].map(|goal| {
+        let sequence = sender.send(&Bytes(vec![goal; 16])).expect("sent");
+        until("the goal", || request(&goals));
+        sequence
+    });
     canceler.send(&Bytes(cancel.clone())).expect("sent");
-    until_asked(&goals, 5);
     until("the cancel", || request(&cancels));
     pair.robot.bridge = None;
 
+    let _status = actions::list_goals(&pair.robot.node, "/drive", &[6]);
     pair.robot.start_bridge();
-    assert_eq!(until_answered(&sender, 1), [u8::from(true)]);
+    let (accepted, sequence) = until("the response", || response(&sender));
+    assert_eq!((accepted[0], sequence), (u8::from(true), listed));
     let (repeated, info) = until("the cancel", || request(&cancels));
     assert_eq!(repeated, cancel);
     answer(&cancels, (9, info));
     assert_eq!(until_answered(&canceler, 1), [9]);
-    assert_eq!(echo(&goals), 0);
+    assert_eq!((echo(&goals), response(&sender)), (0, None));
 }
 
 #[test]
