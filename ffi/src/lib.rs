@@ -14,6 +14,7 @@ mod exit;
 mod fork;
 mod handle;
 mod in_place;
+mod installation;
 mod log;
 mod message;
 mod names;

@@ -65,7 +65,7 @@ pub use shoal_shm::segment::Snapshot;
 pub use shoal_shm::sync::{Mutex, MutexGuard, SelfDeadlock};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
 pub use values::action_names;
-pub use values::config::{discovery, ignored};
+pub use values::config::{discovery, ignored, network};
 pub use values::error::{Error, ErrorKind, Result};
 pub use values::machine;
 pub use values::messages::{

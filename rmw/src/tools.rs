@@ -32,6 +32,7 @@ pub use crate::reading::data_reader::setup::TapScope;
 pub use crate::values::options::Start;
 
 // Representing remote endpoints
+pub use crate::domain::automatic_bridge;
 pub use crate::domain::extensions::work_queue::open as open_work_queue;
 pub use crate::entities::extensions::relay::{AsProxy, Relay};
 pub use crate::reading::data_reader::relay::{LostHistory, Peeked, PublisherProgress, Replaced};

@@ -24,6 +24,7 @@ pub mod bits;
 pub mod cgroup;
 pub mod crash;
 pub mod credit;
+pub mod daemon;
 pub mod doorbell;
 pub mod ending;
 pub mod eviction;

@@ -26,6 +26,7 @@ SIZES = [
     ("--seconds", 2, 1, "speed: for how long"),
     ("--dds-kills", 20, 4, "dds-faults: how often the bridge is killed"),
     ("--dds-outages", 10, 3, "dds-faults: how often the link is cut"),
+    ("--races", 1000, 100, "dds-automatic-races: how many nodes and bridges are started or killed"),
     ("--networks", 60, 3, "networks: how many are drawn"),
     ("--first-network", 0, 0, "networks: the number of the first one, which is its seed"),
     ("--reply", 64, 4, "dds-answers: the size of the long reply in MiB"),

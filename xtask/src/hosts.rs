@@ -67,8 +67,8 @@ pub fn run(args: &Args) -> Result<(), Failure> {
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
 const WITH_KEYS: &str = "keys";
 
-/// The scenes of the gate: one for each bridge, and one for what they keep apart.
-const SAMPLE: [&str; 3] = ["answers", "dds-answers", "limited-nodes"];
+/// The scenes of the gate: one for each bridge, one for what they keep apart, and one for a bridge that nodes start.
+const SAMPLE: [&str; 4] = ["answers", "dds-answers", "limited-nodes", "dds-automatic-rules"];
 
 /// The stage `hosts`. Only a long run has the scenes that measure something or take an hour.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {

@@ -4,18 +4,18 @@
 //! messages (`m`), and then an outcome (`o`) or an error (`e`). Before it exits, the child sends a last frame with its
 //! warnings (`c`) or with the reason for its failure (`f`). `tools/cli/src/frames.rs` defines the protocol.
 
-use std::ffi::{CStr, OsStr};
+use std::ffi::OsStr;
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::net::Shutdown;
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use shoal_rmw::{Outcome, is_interrupted};
+
+use crate::installation::shoal_path;
 
 /// How often a wait checks the interruption flag, and how often `TailReader` polls a file that does not grow.
 const POLL_PERIOD: Duration = Duration::from_millis(10);
@@ -183,22 +183,5 @@ impl Drop for Program {
             let _ = self.socket.get_ref().shutdown(Shutdown::Both);
             let _ = self.child.wait();
         }
-    }
-}
-
-/// The `shoal` that was installed with this plugin, or else the one in PATH.
-fn shoal_path() -> PathBuf {
-    let installed = plugin_path().map(|plugin| plugin.with_file_name("../bin/shoal"));
-    installed.filter(|path| path.is_file()).unwrap_or_else(|| "shoal".into())
-}
-
-fn plugin_path() -> Option<&'static Path> {
-    static HERE: u8 = 0;
-    // SAFETY: zeros are a valid `Dl_info`, which dladdr fills. The name ends with NUL and lives as long as the plugin,
-    // which is never unloaded.
-    unsafe {
-        let mut info: libc::Dl_info = std::mem::zeroed();
-        let is_found = libc::dladdr((&raw const HERE).cast(), &mut info) != 0 && !info.dli_fname.is_null();
-        is_found.then(|| Path::new(OsStr::from_bytes(CStr::from_ptr(info.dli_fname).to_bytes())))
     }
 }

@@ -11,7 +11,7 @@ use crate::boundary::{Failure, In, InOut, exports};
 use crate::handle::{ContextData, Handle, IDENTIFIER, check_ours};
 use crate::programs::{rclpy, signal_handler};
 use crate::typesupport::find_type;
-use crate::{distribution, exit, fork, log, sys, trace};
+use crate::{distribution, exit, fork, installation, log, sys, trace};
 
 exports! {
     /// Initializes a context, which joins its domain.
@@ -94,6 +94,7 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
         domain_id,
         enclave: enclave.to_string_lossy().into_owned(),
         scope: Scope::Node(discovery.reach()),
+        shoal_program: Some(installation::shoal_path),
     })
 }
 

@@ -6,6 +6,7 @@
 //! layer.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use shoal_shm::segment::{ContextFile, DomainDir, Orphans, Space};
 use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
+use crate::domain::automatic_bridge;
 use crate::domain::callbacks::interface::{Callbacks, recheck_all};
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
 use crate::domain::graph_cache::GraphCache;
@@ -50,15 +52,18 @@ pub struct ContextOptions {
     /// Which bridges the context sees, or which nodes if it is a bridge. A node whose discovery is off sees no other
     /// context.
     pub scope: Scope,
+    /// Finds the program `shoal`, with which the context starts the bridge that the environment asks for. `None`: the
+    /// context starts no bridge.
+    pub shoal_program: Option<fn() -> PathBuf>,
 }
 
 impl ContextOptions {
     /// The options of a node without an enclave, whose discovery has no limit.
     pub fn new(domain_id: usize) -> ContextOptions {
-        ContextOptions { domain_id, enclave: "/".into(), scope: Scope::default() }
+        ContextOptions { domain_id, enclave: "/".into(), scope: Scope::default(), shoal_program: None }
     }
 
-    /// The options of a tool that sends or takes messages. The environment limits the tool as it would limit a node.
+    /// The options of a tool that sends or takes messages. The environment applies to the tool as to a node.
     ///
     /// # Errors
     /// Discovery is off, so the tool would reach no node.
@@ -69,7 +74,11 @@ impl ContextOptions {
                  LOCALHOST"
                     .into(),
             )),
-            reach => Ok(ContextOptions { scope: Scope::Node(reach), ..ContextOptions::new(domain_id) }),
+            reach => Ok(ContextOptions {
+                scope: Scope::Node(reach),
+                shoal_program: Some(|| std::env::current_exe().unwrap_or_default()),
+                ..ContextOptions::new(domain_id)
+            }),
         }
     }
 }
@@ -90,6 +99,8 @@ pub struct Context {
     next_endpoint: AtomicU32,
     /// Shows other users which domain this context is in, until the context leaves.
     _advertisement: Advertisement,
+    /// Keeps the automatic bridge running, until the context leaves.
+    _bridge: Option<Arc<()>>,
     /// The deadline that a shutdown has set for all waits, in ns of CLOCK_MONOTONIC. 0 before the shutdown.
     shutdown_deadline: AtomicU64,
     has_awaited_endpoints: AtomicBool,
@@ -149,8 +160,10 @@ impl Context {
                  connect them with the other nodes of this computer, set SHOAL_DIR=/dev/shm"
             );
         }
+        let mut bridge = None;
         if !matches!(name, DomainName::Private { .. }) {
             registry.start_keeper();
+            bridge = options.shoal_program.and_then(|it| automatic_bridge::keep_running(registry.dir(), name.id(), it));
         }
         let advertisement = Advertisement::new(&registry, &join, name);
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), registry.context_id())));
@@ -169,6 +182,7 @@ impl Context {
             gate,
             next_endpoint: AtomicU32::new(1),
             _advertisement: advertisement,
+            _bridge: bridge,
             shutdown_deadline: AtomicU64::new(0),
             has_awaited_endpoints: AtomicBool::new(false),
             reclaim_state: ReclaimState::default(),

@@ -42,6 +42,7 @@
 //! 4. Check that the slot still holds the sample (`ring.slot`). Advance this writer's watermark.
 //! 5. Clear the bit of a class in `draining` once all its samples up to the heads of step 2 were read (`drain.finish`).
 
+pub mod automatic_bridge;
 pub(crate) mod callbacks;
 pub(crate) mod context;
 pub(crate) mod endpoint_lock;

@@ -26,7 +26,7 @@ def a_node_warns_once_of_each_setting_that_it_ignores(t: Trial) -> None:
     for variables, word in [
         ({"ROS_SECURITY_ENABLE": "true"}, "security"),
         ({"ROS_SECURITY_ENABLE": "True", "ROS_SECURITY_STRATEGY": "Enforce"}, "security"),
-        ({"ROS_DISCOVERY_SERVER": "127.0.0.1:11811"}, "ROS_DISCOVERY_SERVER"),
+        ({"ROS_DISCOVERY_SERVER": "127.0.0.1:11811", "SHOAL_NETWORK": "off"}, "ROS_DISCOVERY_SERVER"),
         ({"CYCLONEDDS_URI": "<CycloneDDS/>"}, "CYCLONEDDS_URI"),
     ]:
         logged = warnings_of_a_node(t, variables)
@@ -61,6 +61,6 @@ def a_command_does_not_join_the_domain_with_discovery_off(t: Trial) -> None:
 def a_command_that_joins_the_domain_warns_of_each_setting_that_it_ignores(t: Trial) -> None:
     plugin_only()
     variables = {"ROS_SECURITY_ENABLE": "true", "ROS_STATIC_PEERS": "127.0.0.1"}
-    command, environment = shoal.command("echo", "/nothing", "--timeout", "0.1", **variables)
+    command, environment = shoal.command("echo", "/nothing", "--timeout", "0.1", SHOAL_NETWORK="off", **variables)
     errors = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE).stderr
     t.equal([name for name in variables if name not in errors], [], "the settings without a warning")

@@ -120,7 +120,7 @@ fn warn_of_ignored_settings() {
     if ignored::asks_for_security() {
         eprintln!("shoal: {}", ignored::UNSECURED);
     }
-    for name in ignored::network_settings(ignored::value) {
+    for name in ignored::unused_network_settings() {
         eprintln!("shoal: {name} is ignored: this command only reaches nodes on this computer; {HOW_TO_CONNECT}");
     }
 }

@@ -5,5 +5,6 @@ mod dds_limits;
 pub mod discovery;
 pub(crate) mod file;
 pub mod ignored;
+pub mod network;
 pub(crate) mod qos;
 pub(crate) mod text;

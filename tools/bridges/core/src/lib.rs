@@ -10,6 +10,7 @@
 //! local publishers. [`view`] applies the user's rules, and [`status`] is what a bridge reports about itself.
 #![deny(unsafe_code)]
 
+mod automatic;
 pub mod endpoint;
 pub mod files;
 pub mod handover;

@@ -29,6 +29,8 @@ pub struct Options {
     pub dds: DdsOptions,
     /// The process ID of the supervisor, if the bridge runs as a worker.
     pub supervisor: Option<u32>,
+    /// The path of the log, if a node has started the bridge.
+    pub log: Option<String>,
 }
 
 /// The options that only a DDS bridge has.

@@ -4,8 +4,10 @@ use crate::member::Stop;
 use crate::options::Options;
 use crate::settings::Settings;
 use crate::status::status;
-use crate::supervisor;
+use crate::{automatic, supervisor};
 use clap::{CommandFactory, FromArgMatches, Parser};
+use shoal_rmw::network::BridgeKind;
+use shoal_rmw::tools::automatic_bridge;
 use shoal_rmw::{Context, ContextOptions};
 use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
@@ -27,6 +29,8 @@ pub enum Exit {
 
 /// One kind of bridge.
 pub trait Program: Sized {
+    /// The protocol.
+    const KIND: BridgeKind;
     /// The first line of `--help`.
     const ABOUT: &'static str;
     /// The fields of [`Settings`] that `--help` leaves out.
@@ -70,6 +74,9 @@ struct Cli {
     /// Print nothing but problems
     #[arg(long, short)]
     quiet: bool,
+    /// A node has started this bridge
+    #[arg(long = automatic_bridge::OPTION, hide = true)]
+    is_automatic: bool,
 }
 
 /// Writes the log to standard error.
@@ -121,7 +128,11 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     }
     let Some(supervisor) = supervisor::join()? else {
         cli.config.as_deref().map(Settings::keep_for_workers).transpose()?;
-        return Ok(supervisor::supervise()?);
+        return Ok(if cli.is_automatic {
+            automatic::supervise(cli.domain, P::KIND, cli.config)?
+        } else {
+            supervisor::supervise(|| {})?
+        });
     };
     // A panic in any thread ends the worker. Otherwise Zenoh's routes, for example, would stay locked forever.
     std::panic::set_hook(Box::new(|panic| {
@@ -131,6 +142,7 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     let file = cli.config.as_deref().map(Settings::read).transpose()?;
     let mut options = P::options(cli.settings.over(file.unwrap_or_default()), cli.domain)?;
     options.supervisor = Some(supervisor);
+    options.log = cli.is_automatic.then(automatic::own_log);
     if let Some(obstacle) = options.link.obstacle() {
         log::info!("{obstacle}");
     }
@@ -140,7 +152,11 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
              --deny /parameter_events,direction=in"
         );
     }
+    let mark_manual = || (!cli.is_automatic).then(|| automatic_bridge::mark_manual(cli.domain, P::KIND)).transpose();
+    // This fails if the bridge is the domain's first member, but then no automatic bridge is in its way.
+    let _early_marker = mark_manual();
     let bridge = P::start(options)?;
+    let _marker = mark_manual()?;
     let stop = bridge.stopper();
     supervisor::on_signals(move |_| stop.stop())?;
     let Exit::Restart(reason) = bridge.run(supervisor::beat)? else { return Ok(0) };

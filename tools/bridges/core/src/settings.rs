@@ -311,7 +311,17 @@ impl Settings {
         check_rules(&view, &link).map_err(SettingsError::NotNeeded)?;
         let name = self.name.map(|Text(name)| name).unwrap_or_default();
         let patience = self.patience.map_or(DEFAULT_RECONNECT_TIMEOUT, |Seconds(patience)| patience);
-        Ok(Options { domain_id, name, view, topics: unwrap_texts(self.topic), patience, link, dds, supervisor: None })
+        Ok(Options {
+            domain_id,
+            name,
+            view,
+            topics: unwrap_texts(self.topic),
+            patience,
+            link,
+            dds,
+            supervisor: None,
+            log: None,
+        })
     }
 
     fn link(&self) -> Result<LinkOptions, SettingsError> {

@@ -138,10 +138,13 @@ impl std::fmt::Display for DdsStatus {
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct Status {
-    /// The process that the user has started.
+    /// The process that the user or a node has started.
     pub pid: u32,
     /// The process that does the work, and is replaced if it fails.
     pub worker_pid: u32,
+    /// The path of the log, if a node has started the bridge.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log: Option<String>,
     /// When the bridge wrote this status, in seconds since 1970. It writes one each second.
     pub time: f64,
     /// The name by which other bridges know this bridge.
@@ -236,6 +239,7 @@ impl Status {
         Self {
             pid: options.supervisor.unwrap_or_else(std::process::id),
             worker_pid: std::process::id(),
+            log: options.log.clone(),
             time: wall(),
             name: options.name.as_str().to_owned(),
             namespace: options.view.namespace.as_str().map(str::to_owned),
@@ -320,6 +324,9 @@ impl std::fmt::Display for Status {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let nodes = if self.remote_nodes == 1 { "node" } else { "nodes" };
         writeln!(f, "bridge {} (process {}): shows {} remote {nodes}", self.name, self.pid, self.remote_nodes)?;
+        if let Some(log) = &self.log {
+            writeln!(f, "  was started by a node, and logs to {}", log.replace(char::is_control, "?"))?;
+        }
         if let Some(silence) = self.silence() {
             writeln!(f, "  has reported nothing for {silence:.0} s: it is stopped, or hangs. Its last status:")?;
         }

@@ -100,10 +100,11 @@ struct End {
 }
 
 /// Runs workers with the arguments of this process until one is asked to end. Returns the exit status for this process.
+/// Calls `on_beat` whenever a worker reports progress.
 ///
 /// # Errors
 /// A worker cannot be started.
-pub fn supervise() -> io::Result<u8> {
+pub fn supervise(mut on_beat: impl FnMut()) -> io::Result<u8> {
     let program = std::env::current_exe()?;
     let (sender, events) = channel();
     let signals = sender.clone();
@@ -119,7 +120,7 @@ pub fn supervise() -> io::Result<u8> {
     let mut pause = MIN_RESTART_PAUSE;
     loop {
         let begun = Instant::now();
-        let end = watch(start(&program, sender.clone())?, &events)?;
+        let end = watch(start(&program, sender.clone())?, &events, &mut on_beat)?;
         has_worked |= end.has_worked;
         match end {
             End { was_asked_to_exit: true, .. } => return Ok(0),
@@ -184,7 +185,7 @@ impl Stall {
     }
 }
 
-fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
+fn watch(mut worker: Child, events: &Receiver<Event>, mut on_beat: impl FnMut()) -> io::Result<End> {
     let mut has_worked = false;
     let mut hung_for = None;
     // How many waits have passed since the worker was asked to exit.
@@ -195,6 +196,7 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
         match events.recv_timeout(POLL) {
             Ok(Event::Beat) => {
                 has_worked = true;
+                on_beat();
                 stall = Stall::default();
             }
             Ok(Event::Signal) => {

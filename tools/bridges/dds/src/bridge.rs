@@ -16,6 +16,7 @@ use shoal_bridge_core::settings::Settings;
 use shoal_bridge_core::status::{DdsStatus, Status, StatusWriter};
 use shoal_bridge_core::time::{Time, least, now};
 use shoal_bridge_core::traffic::Counters;
+use shoal_rmw::network::BridgeKind;
 use shoal_rmw::{Waitable, wait};
 use std::fs::File;
 use std::time::Duration;
@@ -43,6 +44,7 @@ pub(crate) struct Bridge {
 }
 
 impl Program for Bridge {
+    const KIND: BridgeKind = BridgeKind::Dds;
     const ABOUT: &'static str =
         "Connect this domain with the DDS domain of the same number, through the installed Fast DDS";
     const HIDDEN: &'static [&'static str] = &Settings::ZENOH_ONLY;

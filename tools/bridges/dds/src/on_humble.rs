@@ -7,6 +7,7 @@ use shoal_bridge_core::member::Stop;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::program::{Exit, Failure, Program};
 use shoal_bridge_core::settings::Settings;
+use shoal_rmw::network::BridgeKind;
 // Only the other distributions use these crates. Cargo would warn of them.
 use {cxx as _, libloading as _};
 
@@ -18,6 +19,7 @@ const REFUSAL: &str = "the DDS bridge does not run on ROS 2 Humble. Run `shoal b
 pub(crate) enum NoBridge {}
 
 impl Program for NoBridge {
+    const KIND: BridgeKind = BridgeKind::Dds;
     const ABOUT: &'static str = REFUSAL;
     const HIDDEN: &'static [&'static str] = &Settings::ZENOH_ONLY;
 

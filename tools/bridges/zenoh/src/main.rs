@@ -3,10 +3,12 @@
 
 use shoal_bridge::{Bridge, Error, Options, Settings, Stop};
 use shoal_bridge_core::program::{self, Exit, Failure, Program};
+use shoal_rmw::network::BridgeKind;
 
 struct Zenoh(Bridge);
 
 impl Program for Zenoh {
+    const KIND: BridgeKind = BridgeKind::Zenoh;
     const ABOUT: &'static str =
         "Connect this domain with other computers over Eclipse Zenoh, in the format of rmw_zenoh_cpp";
     const HIDDEN: &'static [&'static str] = &Settings::DDS_ONLY;

@@ -4,6 +4,7 @@
 
 use crate::place;
 use crate::problem::Problem;
+use shoal_rmw::tools::automatic_bridge;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -28,6 +29,9 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     // a directory, because it turns off the warning about nodes with another /dev/shm.
     let mut command = Command::new(program(name));
     command.env("ROS_DOMAIN_ID", place.id()?.to_string()).args(&options.arguments);
+    if has(&format!("--{}", automatic_bridge::OPTION)) {
+        shoal_shm::daemon::detach()?;
+    }
     match command.exec() {
         missing if missing.kind() == std::io::ErrorKind::NotFound => {
             Err(if name == DDS { Problem::NoDdsBridge } else { Problem::NoBridge })

@@ -162,6 +162,7 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     command.args(&options.command[1..]).env("LD_PRELOAD", preload);
     command
         .env("SHOAL_DIR", folders.domains())
+        .env("SHOAL_NETWORK", "off")
         .env("TMPDIR", &folders.temporary)
         .env("ROS_LOG_DIR", folders.ros_logs());
     // The library sets this as a default too, but a program with its own default options would hide that.

@@ -8,6 +8,7 @@ use shoal_bridge_core::status::Status;
 use shoal_registry::{Detail, Scope};
 use shoal_rmw::discovery::{HOW_TO_CROSS, limit};
 use shoal_rmw::ignored::{self, HOW_TO_CONNECT};
+use shoal_rmw::network::{NetworkRequest, VARIABLE};
 use std::collections::HashSet;
 
 const NO_BRIDGE: &str = "no bridge runs, so no other computer is connected (for one on DDS: shoal bridge --dds)";
@@ -18,10 +19,19 @@ pub fn other_computers(host: &Host, domain_id: &str) -> Vec<Finding> {
     let mut bridges = domain.map(Domain::bridges).unwrap_or_default();
     if !bridges.is_empty() {
         bridges.retain(|status| status.dds.as_ref().is_none_or(|dds| !dds.standby));
-        return bridges.iter().map(|status| peers(domain_id, status)).collect();
+        let log = |status: &Status| {
+            let what =
+                format!("a node has started the {} bridge, which logs to {}", status.kind(), status.log.as_ref()?);
+            Some(ok(&what).brief(what))
+        };
+        return bridges.iter().flat_map(|status| [Some(peers(domain_id, status)), log(status)]).flatten().collect();
     }
     let fact = format!("no bridge runs in domain {domain_id}, so other computers are not connected");
     let finding = match setting(host, domain) {
+        Some(VARIABLE) => note(
+            format!("{VARIABLE} is set, but {fact}"),
+            "a node starts the bridge if it has that variable, and logs why if it cannot",
+        ),
         Some(setting) => note(format!("{setting} is set, but {fact}"), HOW_TO_CONNECT),
         None => ok(NO_BRIDGE).brief(NO_BRIDGE.into()),
     };
@@ -109,17 +119,23 @@ fn peers(domain_id: &str, status: &Status) -> Finding {
     finding.cause(Cause::NoBridge)
 }
 
-/// The name of a network setting for another middleware, if this shell or a node has one in its environment. It shows
+/// The name of a network setting, if this shell or a node has one in its environment. It shows
 /// that the user expects other computers to be reachable.
 fn setting(host: &Host, domain: Option<&Domain>) -> Option<&'static str> {
     let mut members = host.processes.iter().filter(|process| domain.is_some_and(|domain| domain.snapshot.has(process)));
-    ignored::network_settings(ignored::value).next().or_else(|| {
+    first_setting(&ignored::value).or_else(|| {
         members.find_map(|process| {
             let variables = process.variables()?;
-
-            ignored::network_settings(|name| variables.get(name).cloned()).next()
+            first_setting(&|name| variables.get(name).filter(|value| !value.is_empty()).cloned())
         })
     })
+}
+
+fn first_setting(value: &dyn Fn(&str) -> Option<String>) -> Option<&'static str> {
+    if value(VARIABLE).is_some() && NetworkRequest::read(value) != Ok(None) {
+        return Some(VARIABLE);
+    }
+    ignored::network_settings(value).next()
 }
 
 #[cfg(test)]
