@@ -45,7 +45,7 @@ pub const PERIOD: Duration = Duration::from_secs(1);
 /// How long a context waits for the outcome of a start. A bridge replaces a worker that hangs before that.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// How long a manual bridge waits for the end of the automatic one. A bridge kills a worker that does not end before that.
+/// How long a manual bridge waits for the automatic one to end. A bridge kills its worker before that.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 
 const WANTED: u64 = 0;

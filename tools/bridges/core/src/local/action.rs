@@ -27,7 +27,7 @@ const WORD: usize = 4;
 pub enum Recovery {
     /// Send the request again. It asks for a result, or cancels one goal.
     Repeat,
-    /// Answer with the [`acceptance`], if any. A goal cannot be resent: the server might reject it, run it twice, or fail.
+    /// Answer with the [`acceptance`], if any. A server might reject a repeated goal, run it twice, or fail.
     LookUp,
     /// The call gets no response.
     GiveUp,
