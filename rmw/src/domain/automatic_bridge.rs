@@ -5,16 +5,16 @@
 //! so no process has to clean up.
 //!
 //! # Rules
-//! 1. A context that asks holds a shared lock on [`WANTED`]. A thread of the context checks [`RUNNING`] each second,
+//! 1. A context that asks holds a shared lock on `WANTED`. A thread of the context checks `RUNNING` each second,
 //!    and starts `shoal bridge` if that byte is free.
-//! 2. An automatic bridge holds [`RUNNING`] exclusively before it joins the domain, or exits. So at most one runs.
-//! 3. A thread holds [`STARTING`] while it starts a bridge. That only keeps many nodes from starting one each.
-//! 4. The bridge ends when [`WANTED`] has been free for some seconds. A context that comes just then starts a new one.
+//! 2. An automatic bridge holds `RUNNING` exclusively before it joins the domain, or exits. So at most one runs.
+//! 3. A thread holds `STARTING` while it starts a bridge. That only keeps many nodes from starting one each.
+//! 4. The bridge ends when `WANTED` has been free for some seconds. A context that comes just then starts a new one.
 //! 5. A manual bridge creates a marker, which stays as long as the domain. The automatic bridge then ends, and none
 //!    starts again. Otherwise a bridge without the user's rules would run whenever the manual one restarts or fails.
 //!    An [implied](NetworkRequest::is_implied) request also yields to any Zenoh bridge.
 //! 6. If the lock file was removed, the bridge ends, and the contexts continue with a new file.
-//! 7. A context also locks the [byte of its settings](byte_of). While the settings of the last bridge have such a
+//! 7. A context also locks the byte of its settings. While the settings of the last bridge have such a
 //!    context, no other settings start a bridge. So a crash does not change the rules.
 
 use std::ffi::OsString;

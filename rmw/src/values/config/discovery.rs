@@ -3,7 +3,7 @@
 use shoal_registry::Reach;
 
 use super::dds_limits::{self, is_loopback};
-use super::ignored::value;
+use super::text::value;
 
 /// The variables that make Fast DDS ask a server for its peers, instead of the whole network. The last names a
 /// file with such a variable.

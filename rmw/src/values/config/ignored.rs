@@ -1,6 +1,7 @@
 //! Environment variables with which a user asks for something that this middleware does not do.
 
 use super::network::{BridgeKind, NetworkRequest};
+pub use super::text::value;
 
 /// The variables that configure the networking of Fast DDS, and so that of the DDS bridge. Some can change QoS, too.
 const FAST_DDS: [&str; 6] = [
@@ -33,11 +34,6 @@ pub const HOW_TO_CONNECT: &str = "to connect a computer on DDS, set SHOAL_NETWOR
 pub const UNSECURED: &str = "ROS 2 security is enabled, but this process runs without it: rmw_shoal does not encrypt, \
                              authenticate or apply permissions. Every process of the same user or SHOAL_GROUP can join. \
                              Unset ROS_SECURITY_ENABLE, or choose another RMW";
-
-/// The value of a variable, unless it is unset or empty.
-pub fn value(name: &str) -> Option<String> {
-    std::env::var_os(name).filter(|value| !value.is_empty()).map(|value| value.to_string_lossy().into_owned())
-}
 
 /// Whether `ROS_SECURITY_ENABLE` asks for security. rcl accepts only `true`, but other spellings mean the same to a
 /// user.

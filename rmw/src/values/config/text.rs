@@ -1,4 +1,4 @@
-//! Helpers for hand-written TOML files: tolerant parsing of names and keywords, and helpful errors for wrong encodings.
+//! Reads hand-written settings: variables, and TOML files with tolerant names and keywords and helpful errors.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -8,6 +8,11 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// The value of an environment variable, unless it is unset or empty.
+pub fn value(name: &str) -> Option<String> {
+    std::env::var_os(name).filter(|value| !value.is_empty()).map(|value| value.to_string_lossy().into_owned())
+}
 
 /// Reads a hand-written file, which has to be UTF-8. Some editors save UTF-16 or a legacy code page.
 ///
