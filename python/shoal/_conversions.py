@@ -3,6 +3,7 @@ import re
 from typing import Any
 
 from ._entities import wrong_kind
+from ._memory import is_memory
 
 #: PointField.INT8 to PointField.FLOAT64, then INT64, UINT64 and BOOL, as numpy type codes.
 _POINT_TYPES = {1: "i1", 2: "u1", 3: "i2", 4: "u2", 5: "i4", 6: "u4", 7: "f4", 8: "f8", 9: "i8", 10: "u8", 11: "?"}
@@ -24,7 +25,8 @@ def image_to_numpy(message: Any) -> Any:
     of the encoding (sensor_msgs/image_encodings) and the byte order of the message. Padding at the ends of the rows is
     left out. With `nv12`, `nv21` and `nv24` the rows of colours follow those of brightness, as OpenCV expects.
 
-    Raises ValueError when the encoding is unknown, or the message has too few bytes for its size."""
+    Raises ValueError when the encoding is unknown, or the message has too few bytes for its size. Raises TypeError
+    when its data is on a GPU."""
     import numpy
     if not hasattr(message, "encoding"):
         raise wrong_kind("a sensor_msgs/Image", message)
@@ -67,7 +69,8 @@ def points_to_numpy(message: Any) -> Any:
     Its columns have the names of the fields: `points["x"]`. The shape is (width,) for an unorganized cloud, whose
     height is 1, else (height, width). Numbers have the byte order of the message.
 
-    Raises ValueError when the fields are wrong, or the message has too few bytes for its size."""
+    Raises ValueError when the fields are wrong, or the message has too few bytes for its size. Raises TypeError
+    when its data is on a GPU."""
     import numpy
     if not hasattr(message, "point_step"):
         raise wrong_kind("a sensor_msgs/PointCloud2", message)
@@ -102,6 +105,9 @@ def data_as_bytes(message: Any, value: Any) -> Any:
     kind: Any = getattr(value, "dtype", None)
     name = type(message).__name__
     if name not in ("Image", "PointCloud2") or not hasattr(kind, "hasobject") or kind == "u1" or kind.hasobject:
+        return value
+    if not is_memory(value):
+        # For example an array on a GPU. elements() reports it.
         return value
     import numpy
     order = ">" if message.is_bigendian else "<"
@@ -150,6 +156,10 @@ def _column(field: Any, order: str) -> Any:
 
 
 def _bytes(message: Any) -> memoryview:
+    if hasattr(message.data, "backend_type"):
+        raise TypeError(f"the data of this {type(message).__name__} is a buffer of the back end "
+                        f"{message.data.backend_type!r}, which numpy cannot read: copy it to CPU memory with "
+                        "`message.data = message.data.to_array()`, or subscribe without acceptable_buffer_backends")
     return memoryview(message.data).cast("B")
 
 

@@ -58,9 +58,7 @@ def elements(value: Any, path: str, field: Field) -> memoryview:
     try:
         view = memoryview(value)
     except (BufferError, TypeError, ValueError) as error:
-        raise TypeError(f"{path} cannot be the {type(value).__name__} {reprlib.repr(value)}: give it numpy.asarray("
-                        f"value, numpy.{field.element}), or other memory with elements of type {field.element}"
-                        ) from error
+        raise TypeError(f"{path} cannot be {_advice(value, field)}") from error
     found = field.element if view.format == field.format else _element(view)
     if found != field.element:
         raise TypeError(f"{path} has elements of type {field.element}, and this {type(value).__name__} has {found}: "
@@ -75,6 +73,21 @@ def elements(value: Any, path: str, field: Field) -> memoryview:
         raise ValueError(f"{path} can have {field.bound} elements, and this {type(value).__name__} has {count}: send "
                          "fewer")
     return view
+
+
+def _advice(value: Any, field: Field) -> str:
+    """Names a value that is no memory, and says what to send instead. PyTorch and CuPy refuse numpy.asarray()."""
+    name = type(value).__name__
+    if hasattr(value, "backend_type"):
+        return (f"a buffer of the back end {value.backend_type!r}: assign it to the field of the message, which keeps "
+                "it on its device")
+    if hasattr(value, "cpu"):
+        return f"this {name}: give it value.detach().cpu().numpy(), which is a numpy array in CPU memory"
+    if hasattr(value, "__cuda_array_interface__"):
+        copy = "value.get()" if hasattr(value, "get") else "numpy.asarray(value)"
+        return f"this {name} on a GPU: give it {copy}, which is a numpy array in CPU memory"
+    return (f"the {name} {reprlib.repr(value)}: give it numpy.asarray(value, numpy.{field.element}), or other memory "
+            f"with elements of type {field.element}")
 
 
 def _element(view: memoryview) -> str:

@@ -31,7 +31,7 @@ def publish(publisher: Publisher, message: Any, /, **arrays: Any) -> None:
     A value is a numpy array, a memoryview, bytes, an array.array or any other memory with elements of the type that the
     field has. Its elements must be contiguous; its shape does not matter. (If you assign such a value to the
     field itself, rclpy checks each element.) A field in a message inside the message has a path as its name:
-    `**{"image.data": frame}`.
+    `**{"image.data": frame}`. A value has to be in CPU memory; assign a GPU buffer to the field itself.
 
     The `data` of an Image may also be a numpy array with the type of its encoding, such as uint16 for `16UC1`. That
     of a PointCloud2 may be an array of points, structured or not. The size of such an array has to fit the message.

@@ -153,6 +153,60 @@ def a_depth_image_and_a_cloud_are_published_from_their_own_numbers(t: Trial) -> 
         t.check(words in text, f"want '{words}' in: {text}")
 
 
+class Tensor:
+    """Has the attributes of a tensor of PyTorch that the package uses. Like that, it is no buffer."""
+
+    def cpu(self) -> None: ...
+
+
+class JaxArray:
+    """The same for an array of JAX on a GPU, whose types of elements are those of numpy."""
+
+    __cuda_array_interface__: dict[str, Any] = {}
+
+    def __init__(self, kind: str) -> None:
+        self.dtype = numpy.dtype(kind)
+
+
+class CupyArray(JaxArray):
+    def get(self) -> None: ...
+
+
+class GpuBuffer:
+    """The same for a rosidl_buffer.Buffer, which rclpy has from Lyrical on."""
+
+    backend_type = "cuda"
+
+    def __len__(self) -> int:
+        return 4
+
+
+@case()
+def publishing_memory_of_a_gpu_is_an_error_that_says_how_to_copy_it(t: Trial) -> None:
+    depth = Image(height=1, width=2, encoding="16UC1", step=4)
+    wrong = [(Tensor(), "value.detach().cpu().numpy()"), (CupyArray("u1"), "value.get()"),
+             (CupyArray("u2"), "value.get()"), (JaxArray("u2"), "numpy.asarray(value),"),
+             (GpuBuffer(), "assign it to the field of the message")]
+
+    def node(me: Me) -> Any:
+        ros.start("node")
+        publisher = ros.publisher(Image, "image")
+        return [refusal(publisher, depth, data=value) for value, _ in wrong]
+    for (_, words), (error, text) in zip(wrong, t.fork(node).result()):
+        t.check(error == "TypeError" and words in text, f"want '{words}' in: {error}: {text}")
+
+
+@case()
+def converting_a_gpu_buffer_to_numpy_is_an_error_that_says_how_to_copy_it(t: Trial) -> None:
+    cloud = PointCloud2(height=1, width=1, point_step=4, row_step=4, fields=[field("x", 0)])
+    conversions = [(package().image_to_numpy, image("mono8", 2, 2, 2, b"")), (package().points_to_numpy, cloud)]
+    for to_numpy, message in conversions:
+        # Before Lyrical, the setter refuses a buffer.
+        message._data = GpuBuffer()
+        text = error_of(to_numpy, message, TypeError)
+        t.check("back end 'cuda'" in text and "message.data = message.data.to_array()" in text, text)
+
+
 def refusal(publisher: Any, message: Any, /, **arrays: Any) -> tuple[str, str]:
     try:
         package().publish(publisher, message, **arrays)
@@ -191,10 +245,10 @@ def images_become_numpy_arrays_by_their_encodings(t: Trial) -> None:
         t.check(words in error_of(to_numpy, message), f"{words}: {error_of(to_numpy, message)}")
 
 
-def error_of(function: Any, message: Any) -> str:
+def error_of(function: Any, message: Any, expected: type[Exception] = ValueError) -> str:
     try:
         return f"no error, but {function(message)!r}"
-    except ValueError as error:
+    except expected as error:
         return str(error)
 
 
