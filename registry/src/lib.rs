@@ -46,7 +46,7 @@ pub use layout::{
     SlotWords, WriterState,
 };
 pub use matching::hash::{TopicHash, match_key};
-pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, HotQos, Interest};
+pub use matching::hot_qos::{ArrayUse, FLAG_PASSIVE, FLAG_REMOTE, FLAG_UNKNOWN_HISTORY, HotQos, Interest};
 pub use matching::qos;
 pub use matching::qos::{
     Durability, History, KEEP_ALL_DEPTH, Liveliness, PolicyKind, Qos, Reliability, SERVICE_DEPTH, is_lossless, kept,

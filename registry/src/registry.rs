@@ -283,6 +283,11 @@ impl Registry {
         &self.dir
     }
 
+    /// The metadata of the registry's file, even if that file was removed. It is the same for all members.
+    pub fn file_metadata(&self) -> Option<std::fs::Metadata> {
+        self.map.file()?.metadata().ok()
+    }
+
     /// Whether this context has created its domain, because it found no other member.
     pub fn is_first(&self) -> bool {
         self.arrival == Arrival::Created

@@ -86,6 +86,13 @@ pub(crate) const REMOTE: u64 = 1 << 24;
 /// A publisher sets this bit while it has no memory for readers to borrow more of its samples. Readers then copy them.
 pub(crate) const COPY: u64 = 1 << 25;
 
+/// The flag of a bridge's relay whose remote subscription may be KEEP_ALL, in
+/// [`Registration::flags`](crate::Registration::flags). DDS does not announce that. See [`HotQos::towards`].
+pub const FLAG_UNKNOWN_HISTORY: u64 = 32;
+
+/// The bit of the packed word that corresponds to [`FLAG_UNKNOWN_HISTORY`].
+const UNKNOWN_HISTORY: u64 = 1 << 26;
+
 /// A publisher sets this bit before its first sample if it has a [key table](crate::Graph::key_table).
 pub(crate) const KEYED: u64 = 1 << 28;
 
@@ -101,11 +108,11 @@ pub(crate) const FLAG_LENIENT: u64 = 16;
 
 /// The QoS word of a hot cell. From the low bit up: `{reliability:1, durability:1, history:1, liveliness:3, scope:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
-/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, filter:1, limited:1, lenient:1,
+/// journaled:1, remote:1, copy:1, unknown_history:1, unused:1, keyed:1, filter:1, unused:1, lenient:1,
 /// depth:32}`.
 ///
-/// `scope` and the fields from `interest` to `limited` are not part of the QoS profile. The owner sets `scope` and
-/// `remote` when it registers the endpoint, and the other fields later.
+/// `scope` and the fields from `interest` to `filter` are not part of the QoS profile. The owner sets `scope`, `remote`
+/// and `unknown_history` when it registers the endpoint, and the other fields later.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]
 pub struct HotQos(pub(crate) u64);
 
@@ -130,9 +137,19 @@ impl HotQos {
         HotQos(self.0 & u64::from(u32::MAX) | u64::from(depth) << 32)
     }
 
-    /// Returns this word with the `remote` bit set if the registration `flags` contain [`FLAG_REMOTE`].
+    /// Returns this word with the bits that correspond to the registration `flags`.
     pub(crate) fn with_flags(self, flags: u64) -> HotQos {
-        HotQos(if flags & FLAG_REMOTE != 0 { self.0 | REMOTE } else { self.0 })
+        let bit_for = |flag: u64, bit: u64| if flags & flag != 0 { bit } else { 0 };
+        HotQos(self.0 | bit_for(FLAG_REMOTE, REMOTE) | bit_for(FLAG_UNKNOWN_HISTORY, UNKNOWN_HISTORY))
+    }
+
+    /// What a reader requests of a data writer. A reliable reader with an unknown history counts as KEEP_ALL for a
+    /// reliable KEEP_ALL data writer, which then waits for it. For other data writers its depth applies.
+    #[must_use]
+    pub fn towards(self, is_writer_lossless: bool) -> HotQos {
+        let keeps_all =
+            is_writer_lossless && self.0 & UNKNOWN_HISTORY != 0 && self.reliability() == Reliability::Reliable;
+        HotQos(if keeps_all { self.0 | (History::KeepAll as u64) << 2 } else { self.0 })
     }
 
     pub(crate) fn with_scope(self, scope: Scope) -> HotQos {

@@ -73,7 +73,7 @@ impl<'a> Lingering<'a> {
         let newer_with_any_timing = LazyCell::new(|| count_newer(Timing::Any));
         self.for_each_behind(index, word, &mut |reader| {
             let Some(writer) = self.graph.map.writer(index) else { return };
-            let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
+            let facts = ReaderFacts::of(reader.hot.qos().towards(hot.qos().is_lossless()), u64::MAX);
             let endings = if facts.reads_streams && self.has_ended(index, word, hot) { MAX_KEPT_ENDINGS } else { 0 };
             let requests_timing = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
             let newer = if requests_timing { *newer_with_same_timing } else { *newer_with_any_timing };

@@ -8,7 +8,8 @@
 //! 1. A context that asks holds a shared lock on `WANTED`. A thread of the context checks `RUNNING` each second,
 //!    and starts `shoal bridge` if that byte is free.
 //! 2. An automatic bridge holds `RUNNING` exclusively before it joins the domain, or exits. So at most one runs.
-//! 3. A thread holds `STARTING` while it starts a bridge. That only keeps many nodes from starting one each.
+//! 3. A thread holds `STARTING` while it starts a bridge, and for a pause after a failure. That only keeps many nodes
+//!    from starting one each.
 //! 4. The bridge ends when `WANTED` has been free for some seconds. A context that comes just then starts a new one.
 //! 5. A manual bridge creates a marker, which stays as long as the domain. The automatic bridge then ends, and none
 //!    starts again. Otherwise a bridge without the user's rules would run whenever the manual one restarts or fails.
@@ -44,6 +45,9 @@ pub const PERIOD: Duration = Duration::from_secs(1);
 
 /// How long a context waits for the outcome of a start. A bridge replaces a worker that hangs before that.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The pause after a failed start. The cause may pass, such as a full `/dev/shm` or an address that is not up yet.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// How long a manual bridge waits for the automatic one to end. A bridge kills its worker before that.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
@@ -153,11 +157,7 @@ pub(crate) fn keep_running(dir: &Arc<DomainDir>, domain_id: usize, shoal: fn() -
     let lock = starter.join().inspect_err(|reason| log_failure(&reason.to_string())).ok()?;
     let thread = background::spawn(Builder::new().name("shoal-network".into()), move || {
         background::drop_real_time_priority();
-        if let Err(reason) = starter.run(lock)
-            && starter.is_needed()
-        {
-            log_failure(&reason.to_string());
-        }
+        starter.run(lock);
     });
     thread.inspect_err(|reason| log_failure(&reason.to_string())).ok().map(|_| token)
 }
@@ -187,7 +187,7 @@ impl Starter {
         Ok(lock)
     }
 
-    fn run(&self, mut lock: LockFile) -> io::Result<()> {
+    fn run(&self, mut lock: LockFile) {
         let Files { dir, marker, .. } = &self.files;
         if dir.has(marker) && !self.files.is_locked(marker, MANUAL) {
             log::warn!(
@@ -196,19 +196,31 @@ impl Starter {
             );
         }
         let mut reported = None;
+        let mut last_failure = None;
         while self.is_needed() && !dir.has(marker) && !self.yields_to_zenoh() {
-            if !lock.is_named(dir, self.files.lock) {
-                lock = self.join()?;
-            }
-            let other = self.files.last_settings().filter(|last| *last != self.request.settings);
-            if lock.is_held_by_another(RUNNING)? {
-                if let Some(running) = other.filter(|running| reported.as_ref() != Some(running)) {
-                    self.warn_of_other_settings(reported.insert(running));
+            if let Err(reason) = self.check(&mut lock, &mut reported).map_err(|reason| reason.to_string()) {
+                if self.is_needed() && last_failure.as_ref() != Some(&reason) {
+                    log_failure(last_failure.insert(reason).as_str());
                 }
-            } else if !other.is_some_and(|last| self.files.is_locked(self.files.lock, byte_of(&last))) {
-                self.start_unless_starting(&lock)?;
+                std::thread::sleep(RETRY_DELAY);
+                lock.unlock(STARTING);
             }
             std::thread::sleep(PERIOD);
+        }
+    }
+
+    /// Starts a bridge if none runs. `reported` has the other settings of which the context has last warned.
+    fn check(&self, lock: &mut LockFile, reported: &mut Option<String>) -> io::Result<()> {
+        if !lock.is_named(&self.files.dir, self.files.lock) {
+            *lock = self.join()?;
+        }
+        let other = self.files.last_settings().filter(|last| *last != self.request.settings);
+        if lock.is_held_by_another(RUNNING)? {
+            if let Some(running) = other.filter(|running| reported.as_ref() != Some(running)) {
+                self.warn_of_other_settings(reported.insert(running));
+            }
+        } else if !other.is_some_and(|last| self.files.is_locked(self.files.lock, byte_of(&last))) {
+            self.start_unless_starting(lock)?;
         }
         Ok(())
     }

@@ -97,6 +97,11 @@ impl MatchedReader {
         self.joined || self.found_after < head
     }
 
+    /// Whether the reader is reliable and KEEP_ALL, whatever the data writer is.
+    pub(crate) fn keeps_all(&self) -> bool {
+        self.facts.is_lossless
+    }
+
     /// The last sample that the reader's user has consumed. `None`: the reader is gone. A reader that has acknowledged
     /// nothing needs all samples since it joined.
     pub(crate) fn done(&mut self, context: &Context, info: &WriterInfo) -> Option<u64> {
@@ -104,7 +109,7 @@ impl MatchedReader {
     }
 
     /// Like [`done`](Self::done), but includes the samples that the reader's filter has rejected or copied.
-    fn released(&mut self, context: &Context, info: &WriterInfo) -> Option<u64> {
+    pub(crate) fn released(&mut self, context: &Context, info: &WriterInfo) -> Option<u64> {
         self.acknowledged(context, released_key(info.slot, context.registry().slot_words().cell(self.cell)))
     }
 
@@ -226,7 +231,7 @@ impl Readers {
         found: &Found<'_>,
         known: Option<usize>,
     ) -> MatchedReader {
-        let (requested, context_id) = (found.hot.qos(), found.hot.ctx_id());
+        let (requested, context_id) = (found.hot.qos().towards(info.is_lossless()), found.hot.ctx_id());
         let is_latched = [info.qos.durability, requested.durability()] == [Durability::TransientLocal; 2];
         let mut needs_key_history = is_latched && self.checked_after > 0 && !requested.is_remote();
         let mut found_after = self.checked_after;

@@ -147,6 +147,23 @@ def peers_and_rules(stage: Stage) -> None:
     wait_for_no_bridge(stage, robot)
 
 
+@case("dds-automatic-repairs")
+def repairs(stage: Stage) -> None:
+    """The bridge starts once a fault has passed, and returns after a logout has emptied /dev/shm."""
+    robot, laptop, _ = robot_and_laptop(stage)
+    local = member(stage, robot, "local", with_file(stage, "rules.toml", "nonsense = 1"))
+    wait_for_log(local, "cannot start the bridge")
+    with_file(stage, "rules.toml", "allow = ['/cmd_vel']")
+    remote = member(stage, laptop, "remote")
+    exchange(local, remote, "/cmd_vel", 10)
+    before = set(automatic_processes(robot))
+    robot.configure("find /dev/shm -mindepth 1 -delete")
+    stage.wait(lambda: before & set(automatic_processes(robot)) and "the first bridge still runs")
+    exchange(local, remote, "/cmd_vel", 20)
+    local.program.kill()
+    wait_for_no_bridge(stage, robot)
+
+
 @case("automatic-zenoh")
 def zenoh(stage: Stage) -> None:
     """A file with an address starts the Zenoh bridge. Static peers add no DDS, and a manual bridge gets the port."""

@@ -3,7 +3,7 @@ import itertools
 
 from support.case import case
 
-from .dds import LATCHED, Agent, connect, robot_and_laptop, running_link, send, start_bridge
+from .dds import LATCHED, Agent, connect, robot_and_laptop, running_link, send, start_bridge, why
 from .stage import Stage
 
 
@@ -29,6 +29,7 @@ def forward(stage: Stage) -> None:
         other.expect(["/console", "/laptop"], "nodes")
     local = Agent(stage, robot, "robot")
     check_no_echo(local, agents[0])
+    check_no_claim_about_the_network(local, agents[0])
     check_no_outdated_value(local, agents[0])
     stage.note("topics, latched messages, calls and nodes cross both bridges, and nothing returns")
 
@@ -47,6 +48,17 @@ def check_no_echo(local: Agent, remote: Agent) -> None:
     remote.until(lambda got: -1 in got[0], "received", "/brief")
     (got,) = remote.do("received", "/brief")
     local.stage.check(len(got) == len(set(got)), f"the laptop has received {len(got) - len(set(got))} messages twice")
+
+
+def check_no_claim_about_the_network(local: Agent, remote: Agent) -> None:
+    """Two endpoints behind one bridge reach each other directly or not at all, so `why` cannot judge them."""
+    connect(remote, local, "/own", {})
+    remote.do("subscribe", "/own", {})
+    local.do("advertise", "/own_probe", {})
+    remote.do("subscribe", "/own_probe", {})
+    local.expect(1, "matched", "/own_probe")
+    send(remote, local, "/own", 1)
+    local.stage.check("/laptop has taken" not in (said := why(local, "/own")), f"`why` says {said}")
 
 
 def check_no_outdated_value(local: Agent, remote: Agent) -> None:

@@ -139,14 +139,17 @@ def check_overload(local: Agent, remote: Agent, link: Link) -> None:
 
 
 def check_caveats(stage: Stage) -> None:
-    """The bridge names the transports that bypass its queues."""
-    def caveats(transports: str) -> Any:
+    """The bridge names the transports that bypass its queues, and then protects peers of ROS 2 Humble."""
+    def caveats(transports: str, *flags: str) -> Any:
         host = stage.host(transports)
-        bridge = start_bridge(stage, host, variables={"FASTDDS_BUILTIN_TRANSPORTS": transports})
+        bridge = start_bridge(stage, host, flags, {"FASTDDS_BUILTIN_TRANSPORTS": transports})
         stage.wait(lambda: not stage.status(host) and "the bridge has no status")
-        named = stage.status(host)[0]["dds"].get("caveats", [])
+        status = stage.status(host)[0]["dds"]
+        named = status.get("caveats", [])
+        stage.equal(status["humble"], bool(transports) and not flags, f"Humble's form with {transports} {flags}")
         stage.check(all(caveat in bridge.errors() for caveat in named), f"the log lacks one of {named}")
         return [word for word in ("TCP", "shared memory", "not tested") if any(word in caveat for caveat in named)]
 
     found = [caveats(transports) for transports in ("", "DEFAULT", "LARGE_DATA")]
     stage.equal(found, [[], ["shared memory"], ["TCP", "shared memory"]], "the caveats of three transports")
+    caveats("DEFAULT", "--humble=false")

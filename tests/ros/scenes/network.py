@@ -133,6 +133,12 @@ class Link:
         for host in self.ends:
             host.configure(f"tc qdisc add dev {self.device} root tbf rate {megabits}mbit burst 32k {queue}")
 
+    def limit_udp(self, receiver: Host, packets: int) -> None:
+        """Lets only so many UDP packets in a second reach one end, as flood protection does."""
+        rule = f"iifname {self.device} ip protocol udp limit rate over {packets}/second burst 20 packets drop"
+        receiver.configure(f"nft table ip udp_limit {{ chain early {{ type filter hook prerouting priority -500 ; "
+                           f"{rule} ; }} ; }}")
+
     def cut(self, ends: Sequence[Host] = ()) -> None:
         """Drops packets where they arrive. So the sender gets no error, as on a radio link that is out of range."""
         chain = f"chain input {{ type filter hook input priority 0 ; iifname {self.device} drop ; }}"

@@ -8,8 +8,9 @@ from support.case import ALONE, case
 from support.target import at_least, at_most
 
 from .dds import DOMAIN, Agent, connect, send
+from .keep_all import flood_both_ways
 from .random_networks import network as events
-from .random_networks.delivery import EXTRA_GAP, IMAGES_FACTOR, Delivery
+from .random_networks.delivery import EXTRA_GAP, IMAGES_FACTOR, Delivery, broken_promises
 from .random_networks.facts import false_reports
 from .random_networks.network import Network, Stream
 from .random_networks.record import Record
@@ -80,6 +81,9 @@ def measure(stage: Stage, network: Network, bridges: Sequence[str]) -> dict[str,
     time.sleep(LAST_MESSAGES)
     now = time.time()
     records = {setup.kind: setup.record(begin, begin + SECONDS, sent, now) for setup, sent in zip(setups, sent_bytes)}
+    if network.has_only_cable:
+        for setup in setups[1:]:
+            flood_both_ways(stage, setup.robot, setup.laptop, setup.link)
     stage.stop_bridges()
     stage.close()
     return records
@@ -153,7 +157,8 @@ def worse_bridges(stage: Stage, number: int, bridges: Sequence[str]) -> set[str]
             if bridge == ZENOH_BRIDGE:
                 goals = [goal for goal in goals if not is_explained(network, own, control, goal)]
             misses.update((bridge, goal) for goal in goals)
-            for report in dict.fromkeys(false_reports(network, records[bridge])):
+            broken = broken_promises(records[bridge], network.has_udp_limit and bridge == ZENOH_BRIDGE)
+            for report in dict.fromkeys([*false_reports(network, records[bridge]), *broken]):
                 stage.check(False, f"{number}: {bridge}: {report}")
     return {bridge for (bridge, _), count in misses.items() if count >= 2}
 
@@ -162,7 +167,8 @@ def worse_bridges(stage: Stage, number: int, bridges: Sequence[str]) -> set[str]
 def random_networks(stage: Stage) -> None:
     """Teleoperation with a camera on random networks: random_networks/network.py lists what they have.
 
-    A bridge has to reach the goals of random_networks/delivery.py in nine of ten networks. No report may be false.
+    A bridge has to reach the goals of random_networks/delivery.py in nine of ten networks. No report may be false,
+    and reliable KEEP_ALL may lose nothing.
     """
     options = stage.options
     options.rmw = options.dds_rmw

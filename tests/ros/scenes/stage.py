@@ -91,8 +91,8 @@ class Stage(Trial):
 
         return wait(missing_with_bridges, self.options.patience, pauses=(0.1, 0.1))
 
-    def host(self, name: str, foreign: bool = False) -> Host:
-        self.hosts.append(Host(name, foreign))
+    def host(self, name: str, foreign: bool = False, shm_size: str = "4g") -> Host:
+        self.hosts.append(Host(name, foreign, shm_size))
         return self.hosts[-1]
 
     def link(self, one: Host, other: Host, conditions: Conditions | None = None) -> Link:

@@ -157,7 +157,7 @@ impl<'a> SampleRanker<'a> {
                 return;
             }
             has_readers = true;
-            let requested = reader.hot.qos();
+            let requested = reader.hot.qos().towards(writer.is_lossless);
             let is_reliable = requested.reliability() == Reliability::Reliable;
             let is_remote = is_reliable && requested.is_remote();
             has_remote |= is_remote;

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_registry::{Gid, HotQos, Kind, Qos, SlotId};
+use shoal_registry::{FLAG_UNKNOWN_HISTORY, Gid, HotQos, Kind, Qos, SlotId};
 
 use crate::domain::context::Context;
 use crate::entities::endpoint::{EndpointSpec, register};
@@ -35,8 +35,14 @@ impl Relay {
     /// A name is over-long, or the registry is full.
     pub fn new(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
         let relay = Self::hidden(node, topic, ty, qos)?;
-        node.context().registry().slots().publish(relay.data_reader().slot());
+        relay.show();
         Ok(relay)
+    }
+
+    /// Makes a hidden relay enter the graph.
+    pub fn show(&self) {
+        let reader = self.data_reader();
+        reader.context().registry().slots().publish(reader.slot());
     }
 
     /// Joins a topic without entering the graph. Publishers keep samples for this relay and wake it, but do not count
@@ -45,8 +51,20 @@ impl Relay {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn hidden(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
-        let registered =
-            register(node, EndpointSpec { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
+        Self::join(node, topic, ty, qos, 0)
+    }
+
+    /// Works like [`hidden`](Self::hidden), for a subscription that may be KEEP_ALL. If it is reliable, reliable
+    /// KEEP_ALL publishers wait for the relay. Other publishers keep the depth of `qos` for it.
+    ///
+    /// # Errors
+    /// A name is over-long, or the registry is full.
+    pub fn with_unknown_history(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
+        Self::join(node, topic, ty, qos, FLAG_UNKNOWN_HISTORY)
+    }
+
+    fn join(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos, flags: u64) -> Result<Self> {
+        let registered = register(node, EndpointSpec { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags })?;
         let setup = ReaderSetup {
             // The bridge decides itself how much history it reads.
             has_key_history: false,
@@ -231,6 +249,11 @@ impl AsProxy<'_> {
     /// The context was shut down.
     pub fn behind(&self) -> Result<Vec<(Gid, u64)>> {
         self.0.data_writer().behind()
+    }
+
+    /// How many messages the slowest subscription has not taken. Zero unless all are reliable and KEEP_ALL.
+    pub fn lossless_lag(&self) -> u64 {
+        self.0.data_writer().lossless_lag().unwrap_or(0)
     }
 
     /// Whether a consumer has acknowledged this item of the publisher's work queue.

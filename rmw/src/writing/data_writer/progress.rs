@@ -66,6 +66,19 @@ impl DataWriter {
         Ok(behind.collect())
     }
 
+    /// How many samples the slowest reader has not taken. Zero unless all readers are reliable and KEEP_ALL.
+    pub(crate) fn lossless_lag(&self) -> Result<u64> {
+        self.request_progress()?;
+        let state = &mut *self.state.lock();
+        state.readers.refresh_if_changed(self.context.registry(), &self.info);
+        if !state.readers.list_mut().iter().all(|reader| reader.keeps_all()) {
+            return Ok(0);
+        }
+        let readers = state.readers.list_mut().iter_mut().filter(|reader| reader.joined);
+        let done = readers.filter_map(|reader| reader.released(&self.context, &self.info)).min();
+        Ok(done.map_or(0, |done| state.writer.head().saturating_sub(done)))
+    }
+
     /// Waits until each matched reliable reader has taken what was sent before the call, for at most `budget` (`None`:
     /// for ever). Returns [`Outcome::Ready`], or why the wait ended and which readers are still behind.
     pub(crate) fn flush(&self, budget: Option<Duration>) -> Result<(Outcome, Vec<ReaderLag>)> {

@@ -4,6 +4,7 @@ import time
 from typing import Any
 
 from rclpy.event_handler import SubscriptionEventCallbacks
+from rclpy.qos import HistoryPolicy, QoSProfile
 from support import ros
 from support.ros import UInt8MultiArray
 from support.timing import wait
@@ -12,6 +13,10 @@ from . import hear, patience, tell
 
 #: A serialized UInt8MultiArray up to its data, and the time of sending at the start of the data.
 HEADER = struct.Struct("<4sIIId")
+
+
+def qos(depth: int, is_reliable: bool) -> QoSProfile:
+    return ros.qos(depth, reliable=is_reliable) if depth else QoSProfile(history=HistoryPolicy.KEEP_ALL)
 
 
 class Teleop:
@@ -28,7 +33,7 @@ class Teleop:
         self.lost: dict[str, int] = {}
 
     def send(self, topic: str, size: int, rate: float, depth: int, is_reliable: bool) -> None:
-        publisher = ros.publisher(UInt8MultiArray, topic, ros.qos(depth, reliable=is_reliable))
+        publisher = ros.publisher(UInt8MultiArray, topic, qos(depth, is_reliable))
         times = self.sent.setdefault(topic, [])
         rest = bytes(size - 8)
 
@@ -46,8 +51,8 @@ class Teleop:
         def note(message: bytes) -> None:
             times.append((HEADER.unpack_from(message)[-1], time.monotonic()))
         events = SubscriptionEventCallbacks(message_lost=lambda event: self.lost.update({topic: event.total_count}))
-        subscription = self.node.create_subscription(UInt8MultiArray, topic, note, ros.qos(depth, reliable=is_reliable),
-                                                     raw=True, event_callbacks=events)
+        subscription = self.node.create_subscription(UInt8MultiArray, topic, note, qos(depth, is_reliable), raw=True,
+                                                     event_callbacks=events)
 
         def check_match() -> None:
             if subscription.get_publisher_count():

@@ -1,5 +1,6 @@
 """Compares what a bridge has delivered with what plain Fast DDS has delivered on an equal network."""
 import itertools
+from collections.abc import Iterator
 from statistics import mean
 from typing import NamedTuple
 
@@ -13,6 +14,23 @@ BYTES_FACTOR = 1.5
 
 #: A command that is younger than this is not stale, however fast Fast DDS was.
 FRESH_COMMAND = 1.0
+
+#: A bridge has this long to notice that UDP is limited. It then has to deliver this share of the images through TCP.
+UDP_LIMIT_DELAY = 6
+TCP_SHARE = 0.9
+
+
+def broken_promises(record: Record, has_tcp_for_udp: bool) -> Iterator[str]:
+    """What has to hold in each run, whatever Fast DDS does. `has_tcp_for_udp`: UDP is limited, and TCP is not."""
+    for reader in record.readers:
+        received = [sent for sent, _ in reader.arrivals]
+        if reader.depth == 0 and (missed := record.missed(reader, min(received), max(received))):
+            yield f"a reliable KEEP_ALL subscription has missed {len(missed)} messages of {reader.topic}"
+        if has_tcp_for_udp and reader.topic == "image":
+            begin = record.begin + UDP_LIMIT_DELAY
+            sent = sum(begin < time < record.end for time in record.sent["image"])
+            if len(missed := record.missed(reader, begin, record.end)) > (1 - TCP_SHARE) * sent:
+                yield f"{len(missed)} of {sent} images are lost, although TCP passes"
 
 
 class Viewer(NamedTuple):

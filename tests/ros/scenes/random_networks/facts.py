@@ -49,7 +49,7 @@ def possible_losses(record: Record, reader: Reader) -> set[float]:
 def lost_on_the_way(record: Record, reader: Reader, after: float, before: float) -> int:
     """At a depth of 1, a message may also be replaced after its arrival. The reader's own count leaves those out."""
     missed = len(record.missed(reader, after, before))
-    return missed if reader.depth > 1 else min(missed, reader.counted_losses)
+    return missed if reader.depth != 1 else min(missed, reader.counted_losses)
 
 
 def certain_losses(record: Record, reader: Reader, since: float) -> int:
@@ -125,7 +125,7 @@ def check_causes(network: Network, reports: Reports) -> Iterator[str]:
     conditions = network.conditions
     is_full = network.load > 0.9 or network.has_download
     was_down = network.event in (SHORT_DROPOUT, LONG_DROPOUT, PULLED_CABLE, REBOOT)
-    is_impaired = conditions.loss > 0 or is_full or was_down
+    is_impaired = conditions.loss > 0 or is_full or was_down or network.has_udp_limit
     overflows = network.camera.size * len(network.viewers) > conditions.queue_bytes or network.has_second_path
     causes = {
         r"too slow|is slow|congested": is_full,
@@ -137,6 +137,7 @@ def check_causes(network: Network, reports: Reports) -> Iterator[str]:
         r"another transfer|other traffic|download": network.has_download,
         r"callback (is|takes|faster)|faster callback": False,
         r"is stopped": False,
+        r"loses many UDP packets": network.has_udp_limit,
     }
     for text in texts(reports):
         for phrase, is_true in causes.items():

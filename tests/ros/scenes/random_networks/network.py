@@ -15,11 +15,14 @@ REBOOT = "the robot reboots"
 KILLED_VIEWER = "one more viewer is killed"
 EVENTS = [SHORT_DROPOUT, LONG_DROPOUT, LONGER_ROUTE, PULLED_CABLE, REBOOT, KILLED_VIEWER]
 
+UDP_PACKETS = 100
+
 
 class Stream(NamedTuple):
     topic: str
     size: int
     rate: float
+    #: Zero: KEEP_ALL.
     depth: int
     is_reliable: bool
 
@@ -40,10 +43,29 @@ class Network(NamedTuple):
     has_hub: bool = False
     #: A viewer runs on the robot's computer. Beside the DDS bridge, it runs on DDS.
     has_local_viewer: bool = False
+    #: The link is as fast as this computer, so the viewer's socket is the bottleneck.
+    has_only_cable: bool = False
+    #: The network passes only `UDP_PACKETS` of the robot's UDP packets in a second, and all of TCP.
+    has_udp_limit: bool = False
 
     @staticmethod
     def draw(number: int) -> "Network":
         generator = random.Random(number)
+        network = Network.draw_routed(generator)
+        kind = generator.random()
+        if kind < 0.1:
+            camera = Stream("image", generator.choice([307_200, 921_600]), generator.choice([10, 15]), 5, False)
+            return Network(Conditions(1000), camera, network.commands, (False,), has_only_cable=True)
+        if kind < 0.17:
+            conditions = network.conditions._replace(loss=0, jitter=0)
+            scans = Stream("image", 6000, 30, 5, False)
+            return Network(conditions, scans, network.commands, (False,), has_udp_limit=True)
+        if kind < 0.35 and network.event != REBOOT:
+            return network._replace(commands=network.commands._replace(depth=0, is_reliable=True))
+        return network
+
+    @staticmethod
+    def draw_routed(generator: random.Random) -> "Network":
         megabits = generator.choice([3, 5, 10, 20, 30])
         conditions = Conditions(megabits,
                                 queue_bytes=int(megabits * 125_000 * generator.choice([0.03, 0.1, 0.3])),
@@ -97,4 +119,4 @@ class Network(NamedTuple):
         return (f"{link.megabits} Mbit/s, queue {link.queue_bytes // 1000} kB, RTT {link.round_trip * 1e3:g} ms, "
                 f"jitter {link.jitter * 1e3:g} ms, loss {link.loss * 100:g} %; images of {camera.size // 1000} kB at "
                 f"{camera.rate} Hz, depth {camera.depth}, load {self.load:.1f}, for {viewers}; "
-                f"{commands} commands of depth {self.commands.depth}; {', '.join([self.event, *extras])}")
+                f"{commands} commands of depth {self.commands.depth or 'all'}; {', '.join([self.event, *extras])}")

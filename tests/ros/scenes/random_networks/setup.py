@@ -6,11 +6,12 @@ from typing import Any
 
 from support.process import Process
 
-from ..dds import start_bridge
+from ..dds import running_link, start_bridge
+from ..keep_all import ROBOT_SHM
 from ..network import Host, Link
 from ..router import Conditions
 from ..stage import Stage
-from .network import KILLED_VIEWER, PULLED_CABLE, REBOOT, Network, Stream
+from .network import KILLED_VIEWER, PULLED_CABLE, REBOOT, UDP_PACKETS, Network, Stream
 from .record import Reader, Record, Reports
 
 CONTROL = "Fast DDS"
@@ -65,11 +66,15 @@ class Setup:
         self.stage = stage
         self.kind = kind
         self.network = network
-        self.robot = stage.host("robot", foreign=kind == CONTROL)
-        self.laptop = stage.host("laptop", foreign=kind != ZENOH_BRIDGE)
+        shm_size = ROBOT_SHM if network.has_only_cable else "4g"
+        self.robot = stage.host("robot", kind == CONTROL, shm_size)
+        self.laptop = stage.host("laptop", kind != ZENOH_BRIDGE, shm_size)
         self.peer = stage.host("hub") if network.has_hub and kind == ZENOH_BRIDGE else self.laptop
         self.cable = stage.link(self.robot, self.peer) if network.event == PULLED_CABLE else None
-        self.link = stage.link(self.robot, self.peer, Conditions(round_trip=network.conditions.round_trip))
+        if network.has_only_cable:
+            self.link = running_link(stage, self.robot, self.peer)
+        else:
+            self.link = stage.link(self.robot, self.peer, Conditions(round_trip=network.conditions.round_trip))
         if network.has_second_path:
             stage.link(self.robot, self.peer, Conditions(megabits=2, round_trip=0.1))
         self.bridges: dict[str, Process] = {}
@@ -137,7 +142,10 @@ class Setup:
         conditions = self.network.conditions
         if self.network.has_own_radio:
             self.link.limit(int(conditions.megabits), f"limit {max(conditions.queue_bytes, 32_768)}")
-        self.set_conditions(conditions)
+        if not self.network.has_only_cable:
+            self.set_conditions(conditions)
+        if self.network.has_udp_limit:
+            self.link.limit_udp(self.peer, UDP_PACKETS)
         if self.network.has_download:
             line = [sys.executable, "-m", "scenes.download"]
             arguments = [self.link.address(self.robot), str(DOWNLOAD_SECONDS)]

@@ -26,8 +26,9 @@ pub(crate) fn supervise(domain_id: usize, kind: BridgeKind, config: Option<PathB
     std::thread::Builder::new().name("nodes".into()).spawn(move || end_when_needless(&claim, config.as_deref()))?;
     let status = supervisor::supervise(|| node = None).inspect_err(|reason| log::error!("{reason}")).unwrap_or(2);
     if let Some(mut node) = node.filter(|_| status != 0) {
-        // The node may have ended.
-        let _ = node.write_all(&std::fs::read(&path)?);
+        // The node logs the reason, and tries again. A file for each try would fill the disk.
+        node.write_all(&std::fs::read(&path)?)?;
+        std::fs::remove_file(path)?;
     }
     Ok(status)
 }

@@ -2,6 +2,7 @@
 
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::{Encapsulation, Kind, Outgoing, Qos, Result, TypeHash, TypeInfo};
+use std::time::Duration;
 
 /// The size of the encapsulation header, with which every serialized message begins.
 pub const HEADER: usize = size_of::<Encapsulation>();
@@ -34,9 +35,16 @@ pub struct Serialized<'a> {
     pub bytes: &'a [u8],
     /// The origin of a topic's message. `None` for a request or response.
     pub relayed: Option<Relayed>,
+    /// How long the message has waited in the bridge.
+    pub age: Duration,
 }
 
-impl Serialized<'_> {
+impl<'a> Serialized<'a> {
+    /// A message that has not waited.
+    pub fn new(bytes: &'a [u8], relayed: Option<Relayed>) -> Self {
+        Self { bytes, relayed, age: Duration::ZERO }
+    }
+
     fn body(&self) -> &[u8] {
         self.bytes.get(HEADER..).unwrap_or_default()
     }
@@ -58,5 +66,9 @@ impl Outgoing for Serialized<'_> {
 
     fn relayed(&self) -> Option<Relayed> {
         self.relayed
+    }
+
+    fn age(&self) -> Duration {
+        self.age
     }
 }

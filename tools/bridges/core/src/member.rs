@@ -53,8 +53,7 @@ pub struct Member {
 
 /// Computes the site from the domain's registry file. The result stays the same while any process is in the domain.
 fn site(context: &Context) -> Result<Site> {
-    let path = context.dir().path_of("registry");
-    let file = path.metadata().map_err(|reason| Error::Other(format!("{}: {reason}", path.display())))?;
+    let file = context.registry().file_metadata().ok_or_else(|| Error::Other("the registry has no file".into()))?;
     let boot = shoal_rmw::machine::boot_id().unwrap_or_default();
     let made = file.created().ok().and_then(|made| made.duration_since(std::time::UNIX_EPOCH).ok()).unwrap_or_default();
     Ok(xxhash_rust::xxh3::xxh3_64(format!("{boot} {} {} {}", file.dev(), file.ino(), made.as_nanos()).as_bytes()))

@@ -28,7 +28,7 @@ struct Held {
 pub struct MemoryQuotas {
     held: Mutex<Held>,
     /// The quota of a single peer. `of_all` is the quota of all peers together.
-    of_each: u64,
+    pub of_each: u64,
     of_all: u64,
     max_message: usize,
     rejections: Arc<Rejections>,

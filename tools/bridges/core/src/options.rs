@@ -36,8 +36,8 @@ pub struct Options {
 /// The options that only a DDS bridge has.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DdsOptions {
-    /// Announce nodes in the form that ROS 2 Humble reads.
-    pub humble: bool,
+    /// Announce nodes in the form that ROS 2 Humble reads, from the start. `None`: if the transports make that necessary.
+    pub humble: Option<bool>,
     /// Connect DDS with the networks of the domain's other bridges, too.
     pub forward: bool,
 }

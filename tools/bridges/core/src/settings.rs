@@ -41,11 +41,11 @@ pub struct Settings {
     #[arg(long)]
     #[serde(skip)]
     pub dds: bool,
-    /// Announce nodes in the form that ROS 2 Humble reads, as the bridge does once it has met such a node. Give this
-    /// with SROS2, TCP or Fast DDS's shared memory, where the bridge could crash that node first. Newer DDS nodes then
-    /// see all topics and services, but not the names of this domain's nodes
-    #[arg(long)]
-    pub humble: bool,
+    /// Announce nodes in the form that ROS 2 Humble reads, as the bridge does once it has met such a node. Newer DDS
+    /// nodes then see all topics and services, but not the names of this domain's nodes. This is the default with SROS2,
+    /// TCP or Fast DDS's shared memory, where the bridge could crash that node first. `--humble=false` turns it off
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub humble: Option<bool>,
     /// Also connect DDS with the networks of this domain's other bridges. Give this to only one bridge between two networks
     #[arg(long)]
     pub forward: bool,
@@ -220,7 +220,7 @@ impl Settings {
         }
         Self {
             dds: self.dds,
-            humble: self.humble || file.humble,
+            humble: self.humble.or(file.humble),
             forward: self.forward || file.forward,
             listen: both(file.listen, self.listen),
             connect: both(file.connect, self.connect),
@@ -248,7 +248,7 @@ impl Settings {
         if self.dds {
             return Err(SettingsError::NotNeeded("this program speaks only Zenoh: run `shoal bridge --dds`".into()));
         }
-        if let Some(option) = first_given(Self::DDS_ONLY, [self.humble, self.forward]) {
+        if let Some(option) = first_given(Self::DDS_ONLY, [self.humble.is_some(), self.forward]) {
             return Err(SettingsError::NotNeeded(format!("--{option} has no effect on Zenoh: give --dds, too")));
         }
         let link = self.link()?;

@@ -90,7 +90,7 @@ pub struct DdsStatus {
     pub domain: usize,
     /// Another bridge connects the same two domains, and this one waits for it to end.
     pub standby: bool,
-    /// The bridge runs with `--humble`, or has switched to that mode because it has met a node of ROS 2 Humble.
+    /// The bridge announces its nodes in the form of ROS 2 Humble: see `--humble`.
     pub humble: bool,
     /// How many other DDS participants the bridge sees. A ROS process has one participant.
     pub participants: usize,
@@ -111,7 +111,7 @@ pub struct DdsStatus {
 impl DdsStatus {
     /// The status of a bridge that sees no participant.
     pub fn new(options: &Options) -> Self {
-        Self { domain: options.view.domain_id, humble: options.dds.humble, ..Self::default() }
+        Self { domain: options.view.domain_id, humble: options.dds.humble == Some(true), ..Self::default() }
     }
 }
 

@@ -59,7 +59,7 @@ impl Program for Bridge {
             log::warn!("{}", environment.security_warning());
         }
         let factory =
-            ParticipantFactory::new(Plugin::load(options.dds.humble)?, options.view.domain_id, environment.clone())?;
+            ParticipantFactory::new(Plugin::load()?, options.view.domain_id, options.dds.humble, environment.clone())?;
         if let Err(reason) = set_writer_defaults() {
             log::warn!("commands may be late on slow links, because the writers keep their defaults: {reason}");
         }

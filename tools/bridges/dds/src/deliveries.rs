@@ -28,6 +28,9 @@ const READER_TIMEOUT: Duration = Duration::from_millis(400);
 const THROTTLE_THRESHOLD: u64 = 5;
 const THROTTLE_TIME: Duration = Duration::from_secs(5);
 
+/// A reader that has lost a message gets paced messages for this time, because its socket may have overflowed.
+const PACE_TIME: Duration = Duration::from_secs(30);
+
 /// On a link with low latency, a reader reports on a large message within this time, which includes the wait for a
 /// periodic heartbeat.
 const LOW_LATENCY: Duration = Duration::from_millis(100);
@@ -111,6 +114,9 @@ struct Reader {
     skipped: u64,
     has_shown_loss: bool,
     throttled_until: Time,
+    paced_until: Time,
+    /// The last message that only this reader was told not to wait for.
+    given_up: u64,
     /// The latest run of consecutive messages that were replaced while the reader still requested them.
     last_losses: Range<u64>,
     /// The last message that the reader has acknowledged. `None`: it has not reported yet.
@@ -158,6 +164,7 @@ impl Reader {
         for &number in &lost {
             let start = if number == self.last_losses.end { self.last_losses.start } else { number };
             self.last_losses = start..number + 1;
+            self.paced_until = now + PACE_TIME;
             if number + 1 - start >= THROTTLE_THRESHOLD {
                 self.throttled_until = now + THROTTLE_TIME;
             }
@@ -191,7 +198,7 @@ pub(crate) struct Deliveries {
     pub(crate) depth: u64,
     /// How many messages were written, which is the number that the last one has on DDS.
     pub(crate) written: u64,
-    /// The last message that a reader may have stopped waiting for, although the writer still has it.
+    /// The last message that all readers may have stopped waiting for, although the writer still has it.
     pub(crate) given_up: u64,
     readers: HashMap<Guid, Reader>,
     highest_bound: u64,
@@ -213,6 +220,7 @@ impl Deliveries {
             let new =
                 Reader { joined_after: self.written, checked_until: self.written, last_seen: now, ..Reader::default() };
             let reader = self.readers.entry(guid).or_insert(new);
+            let replaced = replaced.max(reader.given_up);
             // Count before the report is applied, because the reader may have acknowledged only after the replacement.
             let has_new_unconfirmed = reader.count_unconfirmed(replaced);
             if is_sending || reader.acknowledged() >= self.written {
@@ -246,6 +254,13 @@ impl Deliveries {
         }
     }
 
+    /// Records that a reader was told not to wait for the messages up to this one.
+    pub(crate) fn record_given_up(&mut self, reader: &Guid, message: u64) {
+        if let Some(reader) = self.readers.get_mut(reader) {
+            reader.given_up = reader.given_up.max(message);
+        }
+    }
+
     /// Starts to measure each link's latency and throughput with the large message that was just written.
     pub(crate) fn time_last_message(&mut self, begun: Time, now: Time, length: usize) {
         for Reader { link, .. } in self.readers.values_mut() {
@@ -273,6 +288,14 @@ impl Deliveries {
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {
         self.readers.get(reader).is_some_and(|reader| reader.link.is_lossless(now))
+    }
+
+    pub(crate) fn has_lost_lately(&self, now: Time, reader: &Guid) -> bool {
+        self.readers.get(reader).is_some_and(|reader| now < reader.paced_until)
+    }
+
+    pub(crate) fn is_silent(&self, now: Time, reader: &Guid) -> bool {
+        self.readers.get(reader).is_some_and(|reader| reader.is_silent(now))
     }
 
     /// The throttled readers that answer, but have not acknowledged the last message.

@@ -83,6 +83,8 @@ pub(crate) struct SampleInfo {
     pub(crate) sequence: u64,
     /// Nanoseconds since 1970, by the writer's clock.
     pub(crate) source_timestamp: i64,
+    /// How long the message has waited in a paused reader. Subscriptions that have joined meanwhile skip it.
+    pub(crate) age: Duration,
 }
 
 /// Identifies a request that a DDS service has received.

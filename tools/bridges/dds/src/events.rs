@@ -11,6 +11,8 @@ pub(crate) enum Event {
     Graph(ParticipantId, Graph),
     /// The remote readers of this local publisher's writer have changed.
     Matched(Gid),
+    /// The readers of the topic with this name have paused for a KEEP_ALL subscription.
+    Paused(String),
     /// A DDS client calls the mirror of this local service.
     DdsRequest(Gid, RequestId, Payload),
     /// The proxy of this DDS client has responses.

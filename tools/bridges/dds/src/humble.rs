@@ -55,7 +55,7 @@ fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()
                 peer_name(*peer)
             );
         }
-        announce_for_humble();
+        announce_for_humble(true);
     }
     if !announces_for_humble() {
         decided.retain(|peer, since| is_humble(graph, peer).is_some() || now - *since > MAX_PAUSE);

@@ -139,9 +139,13 @@ impl Participants {
         self.entries.iter().try_for_each(|entry| own_participant(&entry.own_node).map(drop))
     }
 
+    pub(crate) fn index(&self, id: ParticipantId) -> Option<usize> {
+        self.entries.iter().position(|entry| entry.id == id)
+    }
+
     /// Records that a discovery server has forgotten a participant. Returns its index, unless that was known.
     pub(crate) fn record_forgotten(&mut self, id: ParticipantId) -> Option<usize> {
-        let index = self.entries.iter().position(|entry| entry.id == id && !entry.is_forgotten)?;
+        let index = self.index(id).filter(|index| !self.entries[*index].is_forgotten)?;
         self.entries[index].is_forgotten = true;
         Some(index)
     }

@@ -42,6 +42,6 @@ impl Payload {
 
     /// The message in the form that the domain's endpoints send.
     pub(crate) fn outgoing(&self, relayed: Option<Relayed>) -> Serialized<'_> {
-        Serialized { bytes: &self.0, relayed }
+        Serialized::new(&self.0, relayed)
     }
 }

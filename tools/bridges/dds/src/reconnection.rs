@@ -1,15 +1,15 @@
 //! Connects the bridge's participants with their peers: at the start, and again after an interruption.
 //!
 //! The bridge replaces a participant that misses a peer which its other participants see, that cannot use a new network
-//! address, or that a discovery server has forgotten and nothing uses. The first participants and each replacement go
-//! through a [`Startup`]. The bridge also logs what an interruption may have cost.
+//! address, that has used up a heartbeat count, or that a discovery server has forgotten and nothing uses. The first
+//! participants and each replacement go through a [`Startup`]. The bridge also logs what an interruption may have cost.
 
 use crate::discovery::Graph;
 use crate::entity::{ParticipantId, peer_name};
 use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::exports::Exports;
-use crate::fast_dds::ACKNOWLEDGEMENTS;
+use crate::fast_dds::{ACKNOWLEDGEMENTS, with_queues};
 use crate::imports::{Import, Imports};
 use crate::interruptions::{Interruptions, loss_of};
 use crate::mirrors::Mirrors;
@@ -137,12 +137,16 @@ impl Reconnection {
         (0..mirrors.participants.count()).try_for_each(|index| self.replace_participant(index, mirrors, routes))
     }
 
-    /// Replaces a participant that misses a peer. Returns whether the mirrors need an update.
-    pub(crate) fn replace_partitioned_participant(
-        &mut self,
-        mirrors: &mut Mirrors,
-        routes: &mut Routes,
-    ) -> Result<bool> {
+    /// Replaces a participant that misses a peer, or that has a writer whose heartbeat count is used up. Returns whether
+    /// the mirrors need an update.
+    pub(crate) fn replace_failing_participant(&mut self, mirrors: &mut Mirrors, routes: &mut Routes) -> Result<bool> {
+        let exhausted =
+            with_queues(|queues| queues.heartbeats.exhausted().find_map(|id| mirrors.participants.index(id)));
+        if let Some(index) = exhausted {
+            log::warn!("one DDS participant is replaced, because a writer has used up its heartbeat count");
+            self.replace_participant(index, mirrors, routes)?;
+            return Ok(true);
+        }
         // The comparison is unreliable while a participant is forgotten: it may miss new peers, and keep departed ones.
         if !mirrors.participants.forgotten().is_empty() {
             return Ok(false);

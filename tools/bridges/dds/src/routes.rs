@@ -48,7 +48,7 @@ impl Routes {
         let action_calls = ActionCalls::open(member.context.clone(), options.view.domain_id, now());
         Ok(Self {
             outward: Outward::new(&member.node, own_writers, rules, settings.clone(), checkpoint.clone())?,
-            inward: Inward::new(settings, memory, checkpoint.clone()),
+            inward: Inward::new(settings, memory, checkpoint.clone(), inbox.clone()),
             incoming_calls: IncomingCalls::new(action_calls, inbox.clone(), quotas.message, rejections.clone()),
             outgoing_calls: OutgoingCalls::new(
                 now(),

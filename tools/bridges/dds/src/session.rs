@@ -11,7 +11,7 @@ use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::exports::{CALL_DEPTH, Export, Exports};
 use crate::failover::{self, Failover};
-use crate::fast_dds::{ACKNOWLEDGEMENTS, ParticipantFactory, announces_for_humble};
+use crate::fast_dds::{ACKNOWLEDGEMENTS, ParticipantFactory, announces_for_humble, with_queues};
 use crate::humble::HumblePeers;
 use crate::imports::{Imports, Inputs, bridges};
 use crate::interruptions::Interruptions;
@@ -128,6 +128,7 @@ impl Session {
                         outward.expect_reader(now(), publisher, topic);
                     }
                 }
+                Event::Paused(topic) => _ = inward.paused.insert(topic),
                 Event::DdsRequest(service, id, request) => incoming_calls.forward_request(now(), service, id, request),
                 Event::LocalResponses(client) => incoming_calls.forward_responses(now(), client),
                 Event::LocalRequests(service) => outgoing_calls.take_requests(now(), &service),
@@ -137,7 +138,8 @@ impl Session {
             }
         }
         let more = (handled == MAX_EVENT_BATCH).then(now);
-        let due = least([more, outgoing_calls.retry_responses(now()), inward.renew_leases(now())]);
+        let due =
+            least([more, outgoing_calls.retry_responses(now()), inward.renew_leases(now()), inward.resume(now())]);
         // A failover is possible only if a Zenoh bridge of the domain shows some of the DDS endpoints.
         let Imports { left_to_zenoh, in_both, .. } = &self.proxies.imports;
         let is_beside_zenoh = !left_to_zenoh.is_empty() || !in_both.is_empty();
@@ -188,12 +190,13 @@ impl Session {
     pub(crate) fn repair_participants(&mut self) -> Result<bool> {
         let Self { reconnection, graph, proxies, mirrors, routes, .. } = self;
         Ok(reconnection.review_rediscoveries(graph, &proxies.imports, mirrors, routes)?
-            || reconnection.replace_partitioned_participant(mirrors, routes)?)
+            || reconnection.replace_failing_participant(mirrors, routes)?)
     }
 
     /// Reads the graph of the domain, and updates both sides. Returns when to do so again even if no graph changes.
     pub(crate) fn sync(&mut self, options: &Options, member: &Member) -> Result<Option<Time>> {
         if let Some(graph) = self.mirrors.participants.new_graph(now()) {
+            with_queues(|queues| queues.type_filter.set_endpoints(&graph.endpoints, now()));
             self.graph = graph;
         }
         // Find the Zenoh bridges of the domain, and decide what to export.

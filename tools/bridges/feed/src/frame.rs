@@ -27,6 +27,7 @@ pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
 pub use shoal_registry::Release;
 use shoal_rmw::Gid;
+use shoal_rmw::KeyFields;
 use shoal_rmw::tools::Demand;
 use std::ops::Range;
 use std::time::Duration;
@@ -185,6 +186,8 @@ pub struct Offer {
     pub origin: u32,
     /// How long a consumer's claim of an item lasts, if the publisher is a work queue.
     pub lease: Option<Duration>,
+    /// The key fields of the type, which the receiving computer may not have installed.
+    pub keys: Option<KeyFields>,
 }
 
 /// Describes the readers of a site.

@@ -21,7 +21,7 @@ use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{Time, least, span};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::tools::is_lossless;
-use shoal_rmw::{Qos, Result};
+use shoal_rmw::{KeyFields, Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -170,8 +170,15 @@ impl FeedSender {
         self.batcher.filter.filters.contains_key(&reader)
     }
 
-    /// Sets the function that finds the key of a message, so that the depth after a filter counts for each key.
-    pub fn set_keys(&mut self, key_of: KeyOf) {
+    /// Sets the key fields of the type, so that the depth counts for each key after a filter, and at the receiver. Call
+    /// this before the first message is sent.
+    pub fn set_keys(&mut self, keys: KeyFields) {
+        self.offer.keys = Some(keys.clone());
+        self.set_key_of(Box::new(move |message| keys.key(message)));
+        self.offer_again();
+    }
+
+    pub(crate) fn set_key_of(&mut self, key_of: KeyOf) {
         self.batcher.filter.key_of = Some(key_of);
     }
 

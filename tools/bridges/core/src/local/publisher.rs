@@ -283,7 +283,7 @@ impl ProxyPublisher {
         let mut traffic = Traffic::default();
         while let Some(oldest) = self.waiting.pop_front() {
             let has_expired = span(self.publisher.qos().lifespan).is_some_and(|lifespan| now - oldest.since > lifespan);
-            let message = Serialized { bytes: &oldest.bytes, relayed: oldest.relayed };
+            let message = Serialized::new(&oldest.bytes, oldest.relayed);
             let outcome = if has_expired { Err(Unpublished::Refused) } else { self.publish(now, &message) };
             traffic += match outcome {
                 Ok(_) => Traffic::message(oldest.bytes.len()),

@@ -42,7 +42,7 @@ fn endpoint(kind: Kind, qos: Qos) -> Endpoint {
 }
 
 fn serialized(bytes: &[u8]) -> Serialized<'_> {
-    Serialized { bytes, relayed: None }
+    Serialized::new(bytes, None)
 }
 
 fn lost(subscription: &Subscription) -> u64 {

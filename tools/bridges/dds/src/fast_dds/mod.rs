@@ -21,7 +21,7 @@ mod sys {
 }
 
 pub(crate) use interposition::sockets::{
-    ACKNOWLEDGEMENTS, Mute, add_announcement_writer, clear_unidentified_peers, unidentified_peers,
+    ACKNOWLEDGEMENTS, Mute, add_announcement_writer, clear_unidentified_peers, unidentified_peers, with_queues,
 };
 pub(crate) use interposition::type_support::{announce_for_humble, announces_for_humble, supports_keys};
 pub(crate) use native::{Interfaces, interfaces, set_writer_defaults};

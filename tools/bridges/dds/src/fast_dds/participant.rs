@@ -2,6 +2,7 @@
 //! `rmw_fastrtps_cpp` (the plugin).
 
 use super::interposition::checks::Setup;
+use super::interposition::type_support::announce_for_humble;
 use super::plugin::{Handle, Plugin, c_string, other_distribution, string};
 use super::{qos, sys};
 use crate::entity::{Guid, ParticipantId};
@@ -36,6 +37,8 @@ pub(crate) fn add_own(participant: ParticipantId) -> Vec<ParticipantId> {
 pub(crate) struct ParticipantFactory {
     plugin: &'static Plugin,
     domain_id: usize,
+    /// The option `--humble`.
+    humble: Option<bool>,
     environment: Environment,
     setup: Arc<OnceLock<Setup>>,
 }
@@ -49,9 +52,14 @@ pub(crate) struct Participant {
 
 impl ParticipantFactory {
     /// Fails if the plugin belongs to another distribution of ROS 2.
-    pub(crate) fn new(plugin: &'static Plugin, domain_id: usize, environment: Environment) -> Result<Self> {
+    pub(crate) fn new(
+        plugin: &'static Plugin,
+        domain_id: usize,
+        humble: Option<bool>,
+        environment: Environment,
+    ) -> Result<Self> {
         default_options(plugin)?;
-        Ok(Self { plugin, domain_id, environment, setup: Arc::default() })
+        Ok(Self { plugin, domain_id, humble, environment, setup: Arc::default() })
     }
 
     /// The guarantees that do not hold. They are known once a node was created.
@@ -97,13 +105,17 @@ impl ParticipantFactory {
 
 impl Participant {
     pub(crate) fn create_node(&self, namespace: &str, name: &str) -> Result<Arc<DdsNode>> {
-        let ParticipantFactory { plugin, environment, setup, .. } = &self.factory;
+        let ParticipantFactory { plugin, humble, environment, setup, .. } = &self.factory;
         let (namespace, name) = (c_string(namespace)?, c_string(name)?);
         // SAFETY: the context is initialized, and the plugin copies both strings.
         let handle = unsafe { plugin.0.rmw_create_node(self.context.get(), name.as_ptr(), namespace.as_ptr()) };
         let handle = plugin.created(handle)?;
-        let setup = setup.get_or_init(|| Setup::find(environment.security_folder.is_some())).clone();
-        Ok(Arc::new(DdsNode { plugin, handle, setup }))
+        let setup = setup.get_or_init(|| {
+            let setup = Setup::find(environment.security_folder.is_some());
+            announce_for_humble(humble.unwrap_or(setup.hides_discovery()));
+            setup
+        });
+        Ok(Arc::new(DdsNode { plugin, handle, setup: setup.clone() }))
     }
 }
 

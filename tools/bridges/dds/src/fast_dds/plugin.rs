@@ -87,8 +87,8 @@ pub(super) unsafe fn string(text: *const c_char) -> String {
 }
 
 impl Plugin {
-    /// Loads the plugin. With `for_humble`, it announces nodes in the form of ROS 2 Humble. Call this once per process.
-    pub(crate) fn load(for_humble: bool) -> Result<&'static Self> {
+    /// Loads the plugin. Call this once per process.
+    pub(crate) fn load() -> Result<&'static Self> {
         if !type_support::has_fast_dds_headers() {
             return Err(Error::BuiltWithoutFastDds);
         }
@@ -105,9 +105,6 @@ impl Plugin {
             let handle =
                 load(ANNOUNCEMENTS)?.get::<unsafe extern "C" fn() -> *const u8>(ANNOUNCEMENT_TYPE.as_bytes())?;
             type_support::intercept_announcements(handle());
-        }
-        if for_humble {
-            type_support::announce_for_humble();
         }
         Ok(Box::leak(Box::new(Self(functions))))
     }

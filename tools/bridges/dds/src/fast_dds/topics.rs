@@ -16,17 +16,20 @@ use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
-use crate::send_queue::{Depth, GoodLinks, Recipients, SHORT_DATAGRAM, Transmission};
+use crate::send_queue::{Depth, GoodLinks, Pace, Recipients, SHORT_DATAGRAM, Transmission};
 use crate::writer::{Congestion, Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::time::{Time, now};
+use shoal_bridge_core::local::outbound::NOTABLE_WAIT;
+use shoal_bridge_core::time::{Time, now, wall};
 use shoal_rmw::{Durability, History, KeyFields};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::c_void;
 use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
 use std::sync::Arc;
+use std::time::Duration;
 
 type Callback = Box<dyn Fn() + Send + Sync>;
 
@@ -64,6 +67,7 @@ pub(crate) struct DdsWriter {
     /// Where the datagrams of the last message went, and whether that message was longer than `SHORT_DATAGRAM`.
     last_message: Transmission,
     was_large: bool,
+    last_write: Time,
     /// The readers passed to the last `write`, and those passed to the last `review_deliveries`.
     readers: Vec<Guid>,
     reliable_readers: Vec<Guid>,
@@ -93,6 +97,7 @@ impl DdsWriter {
         let mut gid = sys::rmw_gid_t::default();
         // SAFETY: the publisher is valid.
         node.plugin.check(unsafe { rmw.rmw_get_gid_for_publisher(handle.get(), &mut gid) })?;
+        with_queues(|queues| queues.type_filter.add_writer(Guid(gid.data), endpoint));
         // With keys, the number of a message does not show whether it was replaced.
         let keeps_all = endpoint.qos.history == History::KeepAll || keys.is_some();
         let depth = if keeps_all { u64::MAX } else { endpoint.qos.depth.max(1).into() };
@@ -103,6 +108,7 @@ impl DdsWriter {
             is_latched: endpoint.qos.durability == Durability::TransientLocal,
             last_message: Transmission::default(),
             was_large: false,
+            last_write: Time::default(),
             readers: Vec::new(),
             reliable_readers: Vec::new(),
             skipped: BTreeMap::new(),
@@ -146,6 +152,16 @@ impl DdsWriter {
         good
     }
 
+    /// Paces a message for the readers that retransmissions do not help. For others, that would only add latency.
+    fn pace(&self, now: Time, length: usize, readers: &[Guid]) -> Pace {
+        let (mut pace, peers) = (Pace::default(), ACKNOWLEDGEMENTS.lock());
+        let needs_pace = |it: &&Guid| !self.reliable_readers.contains(it) || self.deliveries.has_lost_lately(now, it);
+        for addresses in readers.iter().filter(needs_pace).filter_map(|reader| peers.addresses(reader.participant())) {
+            pace.add(addresses, length, now - self.last_write);
+        }
+        pace
+    }
+
     /// How many messages a send queue keeps. In an overload that is only the newest large one, unless the topic is
     /// latched. `None`: the writer replaces no message, or encryption hides the sequence numbers.
     fn depth(&self, is_large: bool) -> Option<Depth> {
@@ -159,8 +175,10 @@ impl DdsWriter {
     fn record_skipped(&mut self, is_final: bool) {
         self.skipped.clear();
         for reader in self.readers.iter().filter(|reader| is_final || !self.reliable_readers.contains(reader)) {
-            let skipped = self.last_message.skipped(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()));
-            if let Some((host, count)) = skipped {
+            let peers = ACKNOWLEDGEMENTS.lock();
+            let addresses = peers.addresses(reader.participant());
+            self.deliveries.record_given_up(reader, self.last_message.given_up(addresses));
+            if let Some((host, count)) = self.last_message.skipped(addresses) {
                 self.deliveries.record_skipped(reader, count);
                 self.skipped.insert(host, count);
             }
@@ -175,7 +193,11 @@ impl Writer for DdsWriter {
         let begun = now();
         let good_links = self.good_links(begun, message.0.len(), readers);
         let depth = self.depth(is_large);
-        let transmission = Transmission::for_topic(self.deliveries.written + 1, depth, good_links);
+        let mut transmission = Transmission::for_topic(self.deliveries.written + 1, depth, good_links);
+        if is_large {
+            transmission.pace = self.pace(begun, message.0.len(), readers);
+        }
+        self.last_write = begun;
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
         let publish = || with_timestamp(timestamp, publish);
@@ -185,7 +207,6 @@ impl Writer for DdsWriter {
         self.last_message = transmission;
         self.was_large = is_large;
         self.deliveries.written += 1;
-        self.deliveries.given_up = self.deliveries.given_up.max(self.last_message.given_up);
         readers.clone_into(&mut self.readers);
         self.record_skipped(depth.is_some());
         if is_large {
@@ -221,7 +242,9 @@ impl Writer for DdsWriter {
     }
 
     fn unacknowledged(&self, reader: &Guid) -> Option<u64> {
-        self.deliveries.unacknowledged(reader)
+        // A reader that matches in the domain but not on DDS never answers, and must not make a publisher wait.
+        let is_unmatched = self.deliveries.is_silent(now(), reader) && self.is_acknowledged();
+        self.deliveries.unacknowledged(reader).filter(|_| !is_unmatched)
     }
 
     fn withhold_next(&mut self, readers: Vec<Guid>) {
@@ -298,7 +321,18 @@ impl DdsReader {
     pub(crate) fn new(
         node: &Arc<DdsNode>,
         endpoint: &Endpoint,
+        on_message: impl FnMut(SampleInfo, Payload) + Send + 'static,
+    ) -> Result<Self> {
+        Self::pausing(node, endpoint, on_message, |_| false)
+    }
+
+    /// While `must_wait` returns true for the number of unread messages, they stay in the reader. A full reader
+    /// acknowledges no more, so a KEEP_ALL writer then waits. The caller has to [resume](Self::resume) the reader.
+    pub(crate) fn pausing(
+        node: &Arc<DdsNode>,
+        endpoint: &Endpoint,
         mut on_message: impl FnMut(SampleInfo, Payload) + Send + 'static,
+        must_wait: impl Fn(usize) -> bool + Send + 'static,
     ) -> Result<Self> {
         let (plugin, rmw, name, qos) = (node.plugin, &node.plugin.0, c_string(&endpoint.name)?, qos::to_rmw(endpoint));
         let keys = keys::of(&endpoint.type_name);
@@ -316,7 +350,9 @@ impl DdsReader {
             // SAFETY: the listener is stopped before the subscription is destroyed. Its messages are `Payload`s.
             let code = unsafe { rmw.rmw_take_with_info(source.get(), out, &mut taken, &mut info, null_mut()) };
             let (writer, sequence) = (Guid(info.publisher_gid.data), info.publication_sequence_number);
-            let info = SampleInfo { writer, sequence, source_timestamp: info.source_timestamp };
+            let waited = Duration::try_from_secs_f64(wall() - info.received_timestamp as f64 / 1e9).ok();
+            let age = waited.filter(|waited| *waited > NOTABLE_WAIT && info.received_timestamp > 0).unwrap_or_default();
+            let info = SampleInfo { writer, sequence, source_timestamp: info.source_timestamp, age };
             (plugin.check(code).is_ok() && taken).then_some((info, message))
         };
         let mut handle_message = move |(info, message): (SampleInfo, Payload)| {
@@ -324,25 +360,27 @@ impl DdsReader {
                 on_message(info, message);
             }
         };
-        let listener = Listener::new(move || {
-            if keys.is_none() {
-                return take().map(&mut handle_message).is_some();
+        let mut sorted = Vec::new();
+        let take_in_order = move || {
+            if keys.is_some() && sorted.is_empty() {
+                // Fast DDS returns the waiting messages key by key, and not in the order in which they were written.
+                sorted.extend(std::iter::from_fn(&take));
+                sorted.sort_by_key(|(info, _)| Reverse(info.sequence));
             }
-            // Fast DDS returns the waiting messages key by key, and not in the order in which they were written.
-            let mut waiting: Vec<_> = std::iter::from_fn(&take).collect();
-            waiting.sort_by_key(|(info, _)| info.sequence);
-            let has_messages = !waiting.is_empty();
-            for message in waiting {
-                handle_message(message);
-            }
-            has_messages
-        });
+            let next = if keys.is_some() { sorted.pop() } else { take() };
+            next.map(&mut handle_message).is_some()
+        };
+        let listener = Listener::pausing(take_in_order, must_wait);
         let reader = Self { node: node.clone(), handle, listener };
         // SAFETY: the subscription is valid, and is destroyed before the listener is dropped.
         plugin.check(reader.listener.start(|callback, argument| unsafe {
             rmw.rmw_subscription_set_on_new_message_callback(reader.handle.get(), callback, argument)
         }))?;
         Ok(reader)
+    }
+
+    pub(crate) fn resume(&self) {
+        self.listener.resume();
     }
 
     /// Fast DDS tracks the liveliness of writers only for a reader with a finite lease, and does not report which

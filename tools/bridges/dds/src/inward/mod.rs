@@ -30,6 +30,7 @@ mod topic;
 use crate::checkpoint::Checkpoint;
 use crate::entity::{Guid, Ignored, peer_name};
 use crate::error::Result;
+use crate::events::{Event, Inbox};
 use crate::fast_dds::{DdsNode, DdsReader};
 use crate::warnings::Warning;
 use forwarded::MAX_DEPTH;
@@ -45,10 +46,17 @@ use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{Time, now, span};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::tools::kept;
-use shoal_rmw::{Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability, qos_compatible};
+use shoal_rmw::{Durability, Gid, History, KEEP_ALL_DEPTH, Kind, Liveliness, Node, Qos, Reliability, qos_compatible};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 use topic::Topic;
+
+/// How often a paused topic checks whether its subscriptions have made room.
+const PAUSE_POLL: Duration = Duration::from_millis(5);
+
+/// The main loop takes at most this many messages of a topic at a time.
+const MAX_RESUMED: usize = 1024;
 
 struct SubscriptionMirror {
     reader: DdsReader,
@@ -80,10 +88,18 @@ pub(crate) struct Inward {
     memory: Arc<MemoryQuotas>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
+    /// The names of the topics whose readers wait for a KEEP_ALL subscription.
+    pub(crate) paused: HashSet<String>,
+    inbox: Inbox,
 }
 
 impl Inward {
-    pub(crate) fn new(settings: Vec<TopicSetting>, memory: Arc<MemoryQuotas>, checkpoint: Checkpoint) -> Self {
+    pub(crate) fn new(
+        settings: Vec<TopicSetting>,
+        memory: Arc<MemoryQuotas>,
+        checkpoint: Checkpoint,
+        inbox: Inbox,
+    ) -> Self {
         Self {
             mirrors: HashMap::new(),
             passive_mirrors: HashMap::new(),
@@ -93,11 +109,15 @@ impl Inward {
             memory,
             settings,
             counters: Counters::default(),
+            paused: HashSet::new(),
+            inbox,
         }
     }
 
     fn topic(&mut self, name: &str) -> Arc<Mutex<Topic>> {
-        let new = || Arc::new(Mutex::new(Topic::new(name, self.counters.of(name))));
+        // A quarter of a peer's quota is less than the share of memory that a proxy gets.
+        let max_lag_bytes = (self.memory.of_each / 4).try_into().unwrap_or(usize::MAX);
+        let new = || Arc::new(Mutex::new(Topic::new(name, self.counters.of(name), max_lag_bytes)));
         self.topics.entry(name.to_owned()).or_insert_with(new).clone()
     }
 
@@ -143,8 +163,18 @@ impl Inward {
         let endpoint = Endpoint { qos: reader_qos(endpoint.qos), ..endpoint.clone() };
         let shared = self.topic(topic);
         shared.lock().add_reader(gid, Qos { depth, ..endpoint.qos });
-        let reader =
-            DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(now(), gid, info, message));
+        let (pausable, inbox, name) = (shared.clone(), self.inbox.clone(), topic.to_owned());
+        let must_wait = move |unread| {
+            let Some(mut topic) = (depth >= KEEP_ALL_DEPTH).then(|| pausable.lock()) else { return false };
+            let is_full = topic.is_full(unread);
+            if is_full && !topic.is_paused {
+                topic.is_paused = true;
+                inbox.send(Event::Paused(name.clone()));
+            }
+            is_full
+        };
+        let on_message = move |info, message| shared.lock().receive(now(), gid, info, message);
+        let reader = DdsReader::pausing(node, &endpoint, on_message, must_wait);
         let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
         let dds_name = endpoint.name.clone();
         let local = Endpoint { name: topic.to_owned(), ..endpoint };
@@ -244,8 +274,33 @@ impl Inward {
 
     pub(crate) fn remove_writer(&mut self, guid: Guid, topic: &str) {
         self.leases.remove(&(guid, topic.to_owned()));
-        self.change(topic, |topic| drop(topic.proxies.remove(&guid)));
+        self.change(topic, |topic| topic.remove_proxy(guid));
         self.review_history_reader(topic);
+    }
+
+    /// Resumes the readers of the [paused](Self::paused) topics that have room again. Returns when to check again.
+    pub(crate) fn resume(&mut self, now: Time) -> Option<Time> {
+        for name in std::mem::take(&mut self.paused) {
+            let Some(shared) = self.topics.get(&name).cloned() else { continue };
+            let mut topic = shared.lock();
+            topic.expire(now);
+            if topic.is_full(0) {
+                self.paused.insert(name);
+                continue;
+            }
+            topic.is_paused = false;
+            topic.budget = Some(MAX_RESUMED);
+            let (readers, departed) = (topic.readers(), topic.departed.clone());
+            drop(topic);
+            for mirror in readers.iter().filter_map(|reader| self.mirrors.get(reader)) {
+                mirror.reader.resume();
+            }
+            shared.lock().budget = None;
+            for writer in departed {
+                self.remove_writer(writer, &name);
+            }
+        }
+        (!self.paused.is_empty()).then(|| now + PAUSE_POLL)
     }
 
     fn change(&mut self, name: &str, change: impl FnOnce(&mut Topic)) {

@@ -21,7 +21,7 @@ use crate::entity::SampleInfo;
 use crate::error::Result;
 use crate::payload::Payload;
 use crate::warnings::{LOG_TOPIC, Warning, Warnings};
-use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::endpoint::{Endpoint, Serialized};
 use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
 use shoal_bridge_core::losses::Losses;
@@ -180,6 +180,13 @@ impl Proxy {
         }
     }
 
+    /// How many messages the slowest subscription has not taken, including those that wait for room. Zero unless all
+    /// subscriptions are reliable and KEEP_ALL.
+    pub(super) fn lossless_lag(&self) -> usize {
+        let lag = self.local.publisher().as_proxy().lossless_lag() as usize;
+        if lag == 0 { 0 } else { lag + self.local.waiting_count() }
+    }
+
     pub(super) fn keeps_history(&self) -> bool {
         self.forwarded.is_some()
     }
@@ -314,7 +321,8 @@ impl Proxy {
             let is_copy = !is_new || (!is_live && self.primary_readers.has_volatile());
             self.make_room(now, is_copy.then_some(message.0.len()));
             let affected = self.attribution.affected(sequence, accepted, self.primary_readers.has_volatile());
-            let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
+            let outgoing = Serialized { age: info.age, ..message.outgoing(Some(relayed)) };
+            let traffic = self.local.publish_or_keep(now, &outgoing, affected);
             // All subscriptions have counted this loss, so `receive` must ignore a later live copy of the message.
             if affected == Affected::All && !is_live && traffic.messages == 0 && !self.local.has_waiting() {
                 self.attribution.record_ahead(sequence);

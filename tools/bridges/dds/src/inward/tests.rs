@@ -1,11 +1,11 @@
 //! One topic in a real domain. The tests play the DDS readers.
 
-use super::topic::MAX_EARLY;
+use super::topic::{MAX_EARLY, MAX_LAG, MAX_PAUSED_BYTES};
 use super::*;
 use crate::entity::SampleInfo;
 use crate::payload::Payload;
 use crate::testing::{at, checkpoint, endpoint, nodes, payload};
-use shoal_rmw::{EventKind, Subscription};
+use shoal_rmw::{EventKind, GuardCondition, Subscription};
 use shoal_test_fixtures::{depth, latched, subscription, take_all};
 use shoal_test_support::{domain_root, mount, privileged};
 
@@ -24,16 +24,18 @@ struct Bridge {
     millis: u64,
 }
 
-fn new_inward(checkpoint: &Checkpoint, qos: Qos) -> Inward {
+fn new_inward(node: &Node, checkpoint: &Checkpoint, qos: Qos) -> Inward {
+    let (inbox, _) = Inbox::new(GuardCondition::new(node.context()));
     let memory = MemoryQuotas::new(1 << 20, None, MAX_MESSAGE_BYTES, Arc::default());
-    let mut inward = Inward::new(Vec::new(), memory, checkpoint.clone());
+    let mut inward = Inward::new(Vec::new(), memory, checkpoint.clone(), inbox);
     inward.topic("/t").lock().add_reader(READER, qos);
     inward
 }
 
 /// Passes a reader the message whose sequence number, timestamp and body are all `number`.
 fn receive_numbered(topic: &Mutex<Topic>, now: Time, reader: Gid, number: u8) {
-    let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+    let info =
+        SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into(), age: Duration::ZERO };
     topic.lock().receive(now, reader, info, payload(number));
 }
 
@@ -42,7 +44,7 @@ impl Bridge {
         let (local, remote) = nodes();
         let checkpoint = checkpoint(&remote);
         Self {
-            inward: new_inward(&checkpoint, qos),
+            inward: new_inward(&remote, &checkpoint, qos),
             subscription: subscription(&local, "/t", qos),
             local,
             remote,
@@ -52,7 +54,7 @@ impl Bridge {
     }
 
     fn restart(&mut self) {
-        self.inward = new_inward(&self.checkpoint, *self.subscription.qos());
+        self.inward = new_inward(&self.remote, &self.checkpoint, *self.subscription.qos());
         self.discover_writer();
     }
 
@@ -64,7 +66,7 @@ impl Bridge {
     }
 
     fn receive_one(&mut self, sequence: u64, source_timestamp: i64, message: Payload) {
-        let info = SampleInfo { writer: WRITER, sequence, source_timestamp };
+        let info = SampleInfo { writer: WRITER, sequence, source_timestamp, age: Duration::ZERO };
         self.inward.topic("/t").lock().receive(at(self.millis), READER, info, message);
     }
 
@@ -78,7 +80,7 @@ impl Bridge {
 
     fn receive_too_long(&mut self, reader: Gid, sequences: impl IntoIterator<Item = u64>) {
         for sequence in sequences {
-            let info = SampleInfo { writer: WRITER, sequence, source_timestamp: sequence as i64 };
+            let info = SampleInfo { writer: WRITER, sequence, source_timestamp: sequence as i64, age: Duration::ZERO };
             let message = Payload(vec![0; MAX_MESSAGE_BYTES + 1]);
             self.inward.topic("/t").lock().receive(at(self.millis), reader, info, message);
         }
@@ -182,7 +184,7 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
     const LATCHED_READER: Gid = Gid([2; 16]);
     let (local, remote) = nodes();
     let volatile = subscription(&local, "/t", depth(10));
-    let mut inward = new_inward(&checkpoint(&remote), depth(10));
+    let mut inward = new_inward(&remote, &checkpoint(&remote), depth(10));
     inward.topic("/t").lock().add_reader(LATCHED_READER, latched(10));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
     inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(10)), true, None).expect("a proxy");
@@ -198,7 +200,7 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
 #[test]
 fn subscriptions_that_join_together_count_a_gap_in_a_forwarded_history_once() {
     let (local, remote) = nodes();
-    let mut inward = new_inward(&checkpoint(&remote), latched(150));
+    let mut inward = new_inward(&remote, &checkpoint(&remote), latched(150));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
     inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(150)), true, None).expect("a proxy");
     let topic = inward.topic("/t");
@@ -227,7 +229,12 @@ fn a_latched_reader_that_is_served_first_costs_a_volatile_subscription_no_messag
     bridge.inward.topic("/t").lock().add_reader(visitor, latched(10));
     assert_eq!(bridge.receive(&[(1, 1)]), [1]);
     for number in 2..=11_u8 {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        let info = SampleInfo {
+            writer: WRITER,
+            sequence: number.into(),
+            source_timestamp: number.into(),
+            age: Duration::ZERO,
+        };
         for reader in [visitor, READER] {
             bridge.inward.topic("/t").lock().receive(at(0), reader, info, payload(number));
         }
@@ -257,14 +264,19 @@ fn the_old_message_of_a_rare_key_in_a_forwarded_history_is_not_lost() {
     let keys = shoal_rmw::KeyFields::of(model).expect("a key");
     let (_local, remote) = nodes();
     remote.context().describe_keys(&keys).expect("described");
-    let mut inward = new_inward(&checkpoint(&remote), latched(1));
+    let mut inward = new_inward(&remote, &checkpoint(&remote), latched(1));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
     let writer = Endpoint { type_hash: keys.model().hash(), ..endpoint(Kind::Publisher, latched(1)) };
     inward.add_writer(at(0), KEYED_WRITER, &node, &writer, true, None).expect("a proxy");
     let topic = inward.topic("/t");
     let receive_history = |reader: Gid| {
         for key in [1_u8, 200] {
-            let info = SampleInfo { writer: KEYED_WRITER, sequence: key.into(), source_timestamp: key.into() };
+            let info = SampleInfo {
+                writer: KEYED_WRITER,
+                sequence: key.into(),
+                source_timestamp: key.into(),
+                age: Duration::ZERO,
+            };
             topic.lock().receive(at(0), reader, info, Payload(vec![0, 1, 0, 0, key, 0, 0, 0]));
         }
     };
@@ -280,7 +292,7 @@ fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restar
     let writer = endpoint(Kind::Publisher, latched(10));
     bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     assert_eq!(bridge.receive(&[(1, 1)]), [1]);
-    bridge.inward = new_inward(&bridge.checkpoint, depth(10));
+    bridge.inward = new_inward(&bridge.remote, &bridge.checkpoint, depth(10));
     bridge.inward.add_writer(at(1), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     bridge.inward.topic("/t").lock().add_reader(visitor, latched(2));
     for number in [4, 5] {
@@ -314,7 +326,7 @@ fn a_history_beyond_the_quota_is_lost_once_for_each_subscription() {
     assert_eq!(bridge.lost()[0], 1);
     let late = subscription(&bridge.local, "/t", latched(10));
     bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
-    let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
+    let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1, age: Duration::ZERO };
     bridge.inward.topic("/t").lock().receive(at(1), joiner, info, Payload(vec![0; MAX_MESSAGE_BYTES + 1]));
     late.has_data();
     assert_eq!([bridge.lost()[0], late.event(EventKind::MessageLost).happened()], [1, 1]);
@@ -420,12 +432,12 @@ fn the_message_of_a_writer_that_has_left_unseen_reaches_subscriptions_of_each_qo
     let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(10) };
     let readers = [(READER, depth(10)), (Gid([2; 16]), latched(10)), (Gid([3; 16]), best_effort)];
     let subscriptions = readers.map(|(_, qos)| subscription(&local, "/t", qos));
-    let mut inward = new_inward(&checkpoint(&remote), depth(10));
+    let mut inward = new_inward(&remote, &checkpoint(&remote), depth(10));
     let topic = inward.topic("/t");
     for (reader, qos) in &readers[1..] {
         topic.lock().add_reader(*reader, *qos);
     }
-    let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
+    let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1, age: Duration::ZERO };
     for (reader, _) in readers {
         topic.lock().receive(at(0), reader, info, payload(1));
     }
@@ -445,7 +457,7 @@ fn a_best_effort_subscription_that_waits_for_a_reliable_reader_is_reported() {
         bridge.discover_writer();
         let topic = bridge.inward.topic("/t");
         topic.lock().add_reader(BEST_EFFORT_READER, Qos { reliability: Reliability::BestEffort, ..depth(10) });
-        let info = SampleInfo { writer: WRITER, sequence: 2, source_timestamp: 2 };
+        let info = SampleInfo { writer: WRITER, sequence: 2, source_timestamp: 2, age: Duration::ZERO };
         topic.lock().receive(at(1), BEST_EFFORT_READER, info, payload(2));
         bridge.millis = millis;
         assert_eq!(bridge.receive(&[(1, 1), (2, 2)]), [1, 2]);
@@ -540,7 +552,7 @@ fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
         for (writer, reader) in [(depth(10), depth(20)), (latched(10), latched(20))] {
             let mut bridge = Bridge::new(reader);
             let quotas = MemoryQuotas::new(32 << 20, None, 1 << 20, Arc::default());
-            bridge.inward = Inward::new(Vec::new(), quotas, bridge.checkpoint.clone());
+            bridge.inward = Inward::new(Vec::new(), quotas, bridge.checkpoint.clone(), bridge.inward.inbox.clone());
             let topic = bridge.inward.topic("/t");
             topic.lock().add_reader(READER, reader);
             let writer = endpoint(Kind::Publisher, writer);
@@ -594,4 +606,41 @@ fn a_lifespan_that_begins_again_for_an_old_message_is_reported() {
         bridge.receive_one(1, ((shoal_bridge_core::time::wall() - age) * 1e9) as i64, payload(1));
         assert_eq!(bridge.has_reported(1, Warning::LongerLocalLifespan), is_reported);
     }
+}
+
+#[test]
+fn a_topic_pauses_for_a_keep_all_subscription_unless_another_one_prefers_new_messages() {
+    let mut bridge = Bridge::new(Qos { history: History::KeepAll, depth: KEEP_ALL_DEPTH, ..Qos::DEFAULT });
+    bridge
+        .inward
+        .add_writer(at(0), WRITER, &bridge.remote, &endpoint(Kind::Publisher, depth(10)), false, None)
+        .unwrap();
+    let topic = bridge.inward.topic("/t");
+    for sequence in 1..=MAX_LAG as u64 {
+        assert!(!topic.lock().is_full(0));
+        bridge.receive_one(sequence, sequence as i64, payload(1));
+    }
+    assert!(topic.lock().is_full(0) && !topic.lock().is_full(MAX_PAUSED_BYTES));
+    topic.lock().add_reader(Gid([2; 16]), depth(10));
+    assert!(!topic.lock().is_full(0));
+    topic.lock().remove_reader(&Gid([2; 16]));
+
+    // The proxy of a writer that leaves during the pause stays for the messages in the reader.
+    topic.lock().is_paused = true;
+    bridge.inward.paused.insert("/t".into());
+    bridge.inward.remove_writer(WRITER, "/t");
+    assert!(bridge.inward.resume(at(1)).is_some() && topic.lock().proxies.len() == 1);
+    assert_eq!(take_all(&bridge.subscription).len(), MAX_LAG);
+    assert!(bridge.inward.resume(at(2)).is_none() && topic.lock().proxies.is_empty());
+}
+
+#[test]
+fn a_subscription_skips_what_has_waited_in_a_reader_since_before_it_joined() {
+    let mut bridge = Bridge::new(depth(10));
+    bridge.discover_writer();
+    for (number, age) in [(1, Duration::from_secs(30)), (2, Duration::ZERO)] {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into(), age };
+        bridge.inward.topic("/t").lock().receive(at(1), READER, info, payload(number));
+    }
+    assert_eq!(take_all(&bridge.subscription).concat(), [2]);
 }

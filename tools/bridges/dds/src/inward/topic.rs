@@ -10,6 +10,10 @@
 //!
 //! Each local subscription has its own DDS reader, so one message may arrive once for each reader. A proxy publishes a
 //! new message only from its *primary readers*: those that skip no message which another reader will still get.
+//!
+//! A proxy never waits for a subscription, because its thread also receives other topics. For a slow KEEP_ALL
+//! subscription, the topic *pauses* its readers instead. DDS then keeps the messages, and makes a KEEP_ALL writer wait.
+//! All subscriptions share the proxies, so a topic pauses only if each of them is reliable and KEEP_ALL.
 
 use super::primary_readers::is_latched;
 use super::proxy::Proxy;
@@ -19,7 +23,7 @@ use shoal_bridge_core::handover::{Key, OVERLAP, ZENOH_DELAY_TIMEOUT};
 use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_rmw::{Gid, Qos};
+use shoal_rmw::{Gid, KEEP_ALL_DEPTH, Qos};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
@@ -28,6 +32,17 @@ use std::time::Duration;
 pub(super) const MAX_EARLY: usize = 16_384;
 const MAX_EARLY_BYTES: usize = 256 << 20;
 const MAX_EARLY_AGE: Duration = Duration::from_secs(30);
+
+/// A topic pauses when a KEEP_ALL subscription has this many unread messages, or the bytes that are passed to
+/// [`Topic::new`].
+pub(super) const MAX_LAG: usize = MAX_EARLY / 2;
+
+/// A paused reader keeps up to 5,000 messages in the bridge's memory. Beyond this many bytes in all readers of a topic,
+/// they pass the messages on, and a slow subscription counts what it loses.
+pub(super) const MAX_PAUSED_BYTES: usize = 1 << 30;
+
+/// At most this many proxies of writers that have left stay during a pause.
+const MAX_DEPARTED: usize = 16;
 
 /// A history of this many bytes is large: it is not fetched again for a late joiner, if the proxies can repeat it.
 const LARGE_HISTORY: usize = 1 << 20;
@@ -58,10 +73,19 @@ pub(super) struct Topic {
     /// How many messages of each writer had no room in `early`, counted for each reader.
     overflow: HashMap<(Guid, Gid), u64>,
     losses: Losses,
+    /// The bytes of the longest message so far.
+    longest: usize,
+    max_lag_bytes: usize,
+    /// While the main loop resumes the readers: how many more messages it handles before it does its other work.
+    pub(super) budget: Option<usize>,
+    /// A reader has messages that it passes on only when the main loop resumes it.
+    pub(super) is_paused: bool,
+    /// The writers that have left during a pause. Their proxies stay for their last messages.
+    pub(super) departed: HashSet<Guid>,
 }
 
 impl Topic {
-    pub(super) fn new(name: &str, counter: Counter) -> Self {
+    pub(super) fn new(name: &str, counter: Counter, max_lag_bytes: usize) -> Self {
         Self {
             name: name.to_owned(),
             counter,
@@ -73,6 +97,39 @@ impl Topic {
             early_bytes: 0,
             overflow: HashMap::new(),
             losses: Losses::default(),
+            longest: 1,
+            max_lag_bytes: max_lag_bytes.min(MAX_EARLY_BYTES / 2),
+            budget: None,
+            is_paused: false,
+            departed: HashSet::new(),
+        }
+    }
+
+    /// Whether a reader with this many `unread` messages has to pause.
+    pub(super) fn is_full(&self, unread: usize) -> bool {
+        let wants_all = self.readers.iter().all(|(_, qos)| qos.depth >= KEEP_ALL_DEPTH);
+        if !wants_all || unread.saturating_mul(self.longest * self.readers.len()) > MAX_PAUSED_BYTES {
+            return false;
+        }
+        let limit = (self.max_lag_bytes / self.longest).clamp(2, MAX_LAG);
+        // The copies that are kept in case Zenoh fails wait for no subscription.
+        let awaits_proxy = self.early.back().is_some_and(|early| !self.ignored.contains_key(&early.info.writer));
+        self.budget == Some(0)
+            || (awaits_proxy && self.early.len() >= limit)
+            || self.proxies.values().any(|proxy| proxy.lossless_lag() >= limit)
+    }
+
+    /// The readers, oldest first. The primary reader is among the first, so that no other one overtakes it.
+    pub(super) fn readers(&self) -> Vec<Gid> {
+        self.readers.iter().map(|(gid, _)| *gid).collect()
+    }
+
+    pub(super) fn remove_proxy(&mut self, writer: Guid) {
+        if self.is_paused && (self.departed.len() < MAX_DEPARTED || self.departed.contains(&writer)) {
+            self.departed.insert(writer);
+        } else {
+            self.departed.remove(&writer);
+            self.proxies.remove(&writer);
         }
     }
 
@@ -125,6 +182,7 @@ impl Topic {
         for EarlyMessage { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
             proxy.receive(now, reader, info, message);
         }
+        self.departed.remove(&writer);
         self.proxies.insert(writer, proxy);
     }
 
@@ -139,6 +197,8 @@ impl Topic {
 
     /// Publishes a message that a DDS reader has received, or queues it until its writer has a proxy.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
+        self.longest = self.longest.max(message.0.len());
+        self.budget = self.budget.map(|budget| budget.saturating_sub(1));
         if let Some(proxy) = self.proxies.get_mut(&info.writer) {
             return proxy.receive(now, reader, info, message);
         }

@@ -158,10 +158,10 @@ impl Outward {
     ) -> Result<()> {
         let name = &endpoint.name;
         let qos = Qos { depth: RELAY_DEPTH, ..endpoint.qos };
-        let relay = match node {
-            Some(node) => Relay::new(node, name, &endpoint.type_info(), qos)?,
-            None => Relay::hidden(&self.own_node, name, &endpoint.type_info(), qos)?,
-        };
+        let relay = Relay::with_unknown_history(node.unwrap_or(&self.own_node), name, &endpoint.type_info(), qos)?;
+        if node.is_some() {
+            relay.show();
+        }
         let reader = Endpoint { name: dds_name, ..endpoint.clone() };
         let fallback = Box::new(Fallback { factory: self.fallback_writers(name), reader });
         let fallback = (!self.rules.depend_on_node(name)).then_some(fallback);

@@ -45,11 +45,18 @@ const MAX_FIRST_BURST_TIME: Duration = Duration::from_millis(50);
 /// The pause after a lossless writer has refused a message because its history is full.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 
+/// A lossless writer pauses when a reader lacks this many messages. With 5,000 its history would be full, and each
+/// write would block the topic's thread.
+const MAX_UNACKNOWLEDGED: u64 = 4096;
+
 /// How often a writer checks whether its links have room again.
 const CONGESTION_POLL: Duration = Duration::from_millis(1);
 
 /// How often a writer with unacknowledged messages checks for acknowledgements.
 const ACKNOWLEDGEMENT_POLL: Duration = Duration::from_millis(50);
+
+/// Replaces [`ACKNOWLEDGEMENT_POLL`] for a reliable KEEP_ALL publisher, which may be waiting for them.
+const LOSSLESS_POLL: Duration = Duration::from_millis(5);
 
 /// Two clocks count as the same if they differ by less.
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(100);
@@ -209,11 +216,12 @@ impl Publication {
     pub(super) fn confirm(&self, now: Time, relays: &Relays<RelayId>) -> Option<Time> {
         let writer = self.mirror.as_ref().map(|mirror| mirror.writer.lock());
         let sent = self.cursor.sequence;
+        let poll = if is_lossless(&self.publisher.qos) { LOSSLESS_POLL } else { ACKNOWLEDGEMENT_POLL };
         let mut due = None;
         self.publisher.confirm(relays, |reader| {
             let open = writer.as_ref().and_then(|writer| writer.unacknowledged(reader.guid()?)).unwrap_or(0);
             if open > 0 {
-                due = Some(now + ACKNOWLEDGEMENT_POLL);
+                due = Some(now + poll);
             }
             // Report the last message that the reader has taken, and the last that counts as arrived. The publisher
             // need not keep what the writer has replaced, so at most the writer's depth counts as not arrived.
@@ -378,6 +386,10 @@ impl Publication {
     ) -> Result<Option<Time>> {
         let mut writer = mirror.writer.lock();
         let readers: Vec<Guid> = self.dds_readers().copied().collect();
+        let is_far_behind = |reader| writer.unacknowledged(reader).is_some_and(|open| open >= MAX_UNACKNOWLEDGED);
+        if is_lossless(&mirror.endpoint.qos) && readers.iter().any(is_far_behind) {
+            return Ok(Some(now + LOSSLESS_POLL));
+        }
         let pause = self.wait_for_network(now, &mut **writer, &readers, &state.budget);
         if pause.is_some() {
             return Ok(pause);

@@ -18,7 +18,7 @@ use shoal_rmw::{Durability, Gid, Qos, Reliability, TypeHash};
 use std::collections::{HashMap, HashSet};
 
 /// The history depth of a relay. DDS does not announce the depth of a reader, and a publisher has to keep a burst until
-/// the bridge has written it.
+/// the bridge has written it. A reliable KEEP_ALL publisher ignores this depth, and waits for reliable readers.
 pub(super) const RELAY_DEPTH: u32 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,12 +1,15 @@
 //! Filters for outgoing datagrams that keep some messages from some readers, which the RMW API cannot do.
 //!
 //! [`HistoryFilter`] and [`BacklogFilter`] keep old messages from readers that would not get them on plain DDS.
-//! [`AnnouncementFilter`] protects peers that run ROS 2 Humble.
+//! [`TypeFilter`] keeps messages from readers of another version of their type. [`AnnouncementFilter`] protects peers
+//! that run ROS 2 Humble.
 
 use super::rtps::{self, is_addressed};
 use crate::announcement::TOPIC;
 use crate::entity::{Guid, ParticipantId};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
+use shoal_rmw::{Kind, TypeHash};
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -106,6 +109,19 @@ impl Recipients {
             readers.push(reader);
         }
     }
+
+    /// For a datagram with a single message or fragment that is sent to `address`: a copy for each included reader, and
+    /// a GAP for these `messages` for each excluded one.
+    fn readdress(&self, single: &[u8], address: &Guid, messages: &RangeInclusive<u64>) -> Vec<Vec<u8>> {
+        let readers = self.included.iter().chain(&self.excluded).filter(|reader| is_addressed(address, reader));
+        let datagram_for = |reader: &Guid| {
+            if self.reaches(reader) {
+                return rtps::addressed_to(single, reader);
+            }
+            rtps::gaps(single, &rtps::writer(single), &[*reader], messages)
+        };
+        readers.map(datagram_for).collect()
+    }
 }
 
 struct Restriction {
@@ -168,16 +184,77 @@ impl BacklogFilter {
                 replacements.push(single);
                 continue;
             };
-            let readers = recipients.included.iter().chain(&recipients.excluded);
-            for reader in readers.filter(|reader| is_addressed(&address, reader)) {
-                replacements.push(if recipients.reaches(reader) {
-                    rtps::addressed_to(&single, reader)
-                } else {
-                    rtps::gaps(&single, writer, &[*reader], messages)
-                });
-            }
+            replacements.extend(recipients.readdress(&single, &address, messages));
         }
         Some(replacements)
+    }
+}
+
+/// A reader that a datagram has described stays known for this long without appearing in the graph.
+const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+const MAX_DESCRIBED_READERS: usize = 1 << 16;
+
+/// Keeps messages from the readers that have another type hash. DDS matches by the name of a type alone.
+///
+/// Fast DDS sends a history as soon as it has read a reader's description, long before the bridge reads the graph. So
+/// the filter also reads those descriptions itself.
+#[derive(Default)]
+pub(crate) struct TypeFilter {
+    /// The topic and the hash of each writer of the bridge.
+    writers: HashMap<Guid, (String, TypeHash)>,
+    /// The remote readers of each topic, with their hashes, and until when they may be absent from the graph.
+    readers: HashMap<String, HashMap<Guid, (TypeHash, Time)>>,
+    /// How many readers were described since the last graph.
+    described: usize,
+}
+
+impl TypeFilter {
+    pub(crate) fn add_writer(&mut self, writer: Guid, endpoint: &Endpoint) {
+        self.writers.insert(writer, (endpoint.name.clone(), endpoint.type_hash));
+    }
+
+    pub(crate) fn remove(&mut self, writer: &Guid) {
+        self.writers.remove(writer);
+    }
+
+    pub(crate) fn add_described(&mut self, reader: &Description, now: Time) {
+        if let (Some(topic), true) = (reader.topic.strip_prefix("rt"), self.described < MAX_DESCRIBED_READERS) {
+            self.described += 1;
+            let until = now + DESCRIPTION_TIMEOUT;
+            self.readers.entry(topic.to_owned()).or_default().insert(reader.guid, (reader.hash, until));
+        }
+    }
+
+    /// Adds the readers of a new graph, and forgets those that have left.
+    pub(crate) fn set_endpoints(&mut self, endpoints: &[(Guid, Endpoint)], now: Time) {
+        for (guid, reader) in endpoints.iter().filter(|(_, it)| it.kind == Kind::Subscription) {
+            self.readers.entry(reader.name.clone()).or_default().insert(*guid, (reader.type_hash, now));
+        }
+        self.readers.retain(|_, readers| {
+            readers.retain(|_, (_, until)| now <= *until);
+            !readers.is_empty()
+        });
+        self.described = 0;
+    }
+
+    /// The datagrams to send in place of this one. `None`: all readers may get it.
+    pub(super) fn replace(&self, writer: &Guid, datagram: &[u8]) -> Option<Vec<Vec<u8>>> {
+        let (topic, own) = self.writers.get(writer)?;
+        let readers = self.readers.get(topic)?;
+        let fits = |hash: &TypeHash| hash == own || !hash.is_known() || !own.is_known();
+        if readers.values().all(|(hash, _)| fits(hash)) {
+            return None;
+        }
+        let mut recipients = Recipients::default();
+        for (reader, (hash, _)) in readers {
+            recipients.add(*reader, fits(hash));
+        }
+        let readdress = |single: Vec<u8>| match rtps::messages(&single).pop() {
+            Some((sequence, address)) => recipients.readdress(&single, &address, &(1..=sequence)),
+            None => vec![single],
+        };
+        Some(rtps::cut(datagram, 0).into_iter().flat_map(readdress).collect())
     }
 }
 
@@ -185,8 +262,6 @@ impl BacklogFilter {
 const TOPIC_NAME: u16 = 0x05;
 const USER_DATA: u16 = 0x2c;
 const ENDPOINT_GUID: u16 = 0x5a;
-
-const TYPE_HASH: &[u8] = b"typehash=RIHS01";
 
 const MAX_UNIDENTIFIED_PEERS: usize = 1024;
 
@@ -204,9 +279,9 @@ pub(crate) struct AnnouncementFilter {
 }
 
 impl AnnouncementFilter {
-    pub(crate) fn add_unidentified_peer(&mut self, peer: ParticipantId, now: Time) {
-        if self.unidentified_peers.len() < MAX_UNIDENTIFIED_PEERS {
-            self.unidentified_peers.entry(peer).or_insert(now);
+    pub(crate) fn add_described(&mut self, reader: &Description, now: Time) {
+        if reader.topic == TOPIC && !reader.hash.is_known() && self.unidentified_peers.len() < MAX_UNIDENTIFIED_PEERS {
+            self.unidentified_peers.entry(reader.guid.participant()).or_insert(now);
         }
     }
 
@@ -215,14 +290,23 @@ impl AnnouncementFilter {
     }
 }
 
-/// The peers of which a datagram describes a reader of announcements that has no type hash.
-pub(crate) fn unidentified_peers(datagram: &[u8]) -> impl Iterator<Item = ParticipantId> + '_ {
+/// What a peer announces of a reader.
+pub(crate) struct Description {
+    guid: Guid,
+    /// In the form of DDS, such as `rt/chatter`.
+    topic: String,
+    hash: TypeHash,
+}
+
+/// The readers that a datagram describes.
+pub(crate) fn described_readers(datagram: &[u8]) -> impl Iterator<Item = Description> + '_ {
     rtps::described_readers(datagram).filter_map(|parameters| {
         let value = |wanted: u16| parameters.iter().find(|(id, _)| *id == wanted).map(|(_, value)| *value);
-        let topic = value(TOPIC_NAME)?.get(4..)?.split(|byte| *byte == 0).next()?;
-        let has_hash = value(USER_DATA).is_some_and(|data| data.windows(TYPE_HASH.len()).any(|it| it == TYPE_HASH));
-        let peer = ParticipantId(*value(ENDPOINT_GUID)?.first_chunk()?);
-        (topic == TOPIC.as_bytes() && !has_hash).then_some(peer)
+        // Both texts follow their length.
+        let text = |wanted: u16| Some(String::from_utf8_lossy(value(wanted)?.get(4..)?));
+        let hash = text(USER_DATA).and_then(|it| TypeHash::parse(it.split_once("typehash=")?.1.split(';').next()?));
+        let topic = text(TOPIC_NAME)?.split('\0').next()?.to_owned();
+        Some(Description { guid: Guid(*value(ENDPOINT_GUID)?.first_chunk()?), topic, hash: hash.unwrap_or_default() })
     })
 }
 
@@ -244,15 +328,21 @@ mod tests {
 
     #[test]
     fn only_a_reader_of_announcements_without_a_hash_is_unidentified() {
-        let found = |topic, user_data| Vec::from_iter(unidentified_peers(&description(topic, user_data)));
+        let found = |topic, user_data: &[u8]| {
+            let mut filter = AnnouncementFilter::default();
+            for reader in described_readers(&description(topic, user_data)) {
+                filter.add_described(&reader, Time::default());
+            }
+            Vec::from_iter(filter.unidentified_peers.into_keys())
+        };
         assert_eq!(found(TOPIC, b""), [ParticipantId([9; 12])]);
-        assert_eq!(found(TOPIC, b"....typehash=RIHS01_91;"), []);
+        assert_eq!(found(TOPIC, format!("....typehash=RIHS01_{};", "91".repeat(32)).as_bytes()), []);
         assert_eq!(found("rt/chatter", b""), []);
     }
 
     #[test]
     fn a_description_that_is_cut_off_before_its_topic_names_no_peer() {
         let whole = description(TOPIC, b"");
-        assert!((0..whole.len() - 8).all(|length| unidentified_peers(&whole[..length]).next().is_none()));
+        assert!((0..whole.len() - 8).all(|length| described_readers(&whole[..length]).next().is_none()));
     }
 }

@@ -15,13 +15,13 @@ mod rtps;
 mod tests;
 mod transmission;
 
-pub(crate) use filters::{Recipients, unidentified_peers};
+pub(crate) use filters::{Recipients, described_readers};
 pub(crate) use path::{Depth, Load, MAX_BURST_TIME, SHORT_DATAGRAM, Socket, Via};
 pub(crate) use rtps::{Acknowledgement, acknowledgements, sender};
-pub(crate) use transmission::{GoodLinks, Transmission};
+pub(crate) use transmission::{GoodLinks, Pace, Transmission};
 
-use crate::entity::Guid;
-use filters::{AnnouncementFilter, BacklogFilter, HistoryFilter, Verdict};
+use crate::entity::{Guid, ParticipantId};
+use filters::{AnnouncementFilter, BacklogFilter, HistoryFilter, TypeFilter, Verdict};
 use path::{Backlog, Path, PathKey, Queued};
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
@@ -44,10 +44,15 @@ const MAX_PATHS: usize = 256;
 /// The first count of an added heartbeat. It must exceed Fast DDS's own counts, which need over a year to get there.
 const FIRST_COUNT: u32 = 1 << 30;
 
+/// A count is a signed number, and readers ignore the heartbeats after it has wrapped. A writer that reaches this count
+/// has to be replaced.
+const LAST_COUNT: u32 = (1 << 31) - (1 << 26);
+
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
     pub(crate) history_filter: HistoryFilter,
     pub(crate) backlog_filter: BacklogFilter,
+    pub(crate) type_filter: TypeFilter,
     pub(crate) heartbeats: Heartbeats,
     pub(crate) announcement_filter: AnnouncementFilter,
     /// The user's settings limit the size of datagrams, and the peers probably cannot receive longer ones.
@@ -61,6 +66,7 @@ impl<S> Default for SendQueues<S> {
             paths: HashMap::new(),
             history_filter: HistoryFilter::default(),
             backlog_filter: BacklogFilter::default(),
+            type_filter: TypeFilter::default(),
             heartbeats: Heartbeats::default(),
             announcement_filter: AnnouncementFilter::default(),
             has_size_limit: false,
@@ -109,7 +115,7 @@ impl<S: Socket> SendQueues<S> {
             }
         }
         let mut coalescer = None;
-        if let Some(Transmission { destinations, sequence, depth, good_links, .. }) = transmission {
+        if let Some(Transmission { destinations, sequence, depth, good_links, pace, .. }) = transmission {
             // The first datagram of a message to an address decides which messages that address skips, and whether a
             // `Coalescer` joins the fragments into long datagrams. All ports of one path skip the same messages.
             let known = destinations.iter().position(|it| it.path == key && it.port == port);
@@ -122,15 +128,21 @@ impl<S: Socket> SendQueues<S> {
                 };
                 let is_lossless = key.local_port.is_some() || good_links.lossless_hosts.contains(&key.host);
                 let coalescer = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Coalescer::default);
-                destinations.push(Destination { path: key, port, writer, skipped, coalescer });
+                destinations.push(Destination { path: key, port, writer, skipped, given_up: 0, coalescer });
             }
             if sequence.is_some_and(|sequence| destinations[index].skipped.contains(&sequence)) {
                 return true;
             }
+            // The path to a receiver on this computer sees how full its socket is, and needs no pacing.
+            if let Some(burst) = pace.0.get(&key.host).filter(|_| key.local_port.is_none()) {
+                path.pace(writer, burst * destinations.iter().filter(|it| it.path == key).count(), now);
+            }
             coalescer = destinations[index].coalescer.as_mut();
         }
         // A message that only some readers may get is replaced by a copy for each of them, and GAPs for the others.
-        if let Some(replacements) = self.backlog_filter.replace(&writer, bytes, now) {
+        let restricted = self.backlog_filter.replace(&writer, bytes, now);
+        // A restriction includes only readers that have a matching relay, and so the right type.
+        if let Some(replacements) = restricted.or_else(|| self.type_filter.replace(&writer, bytes)) {
             for replacement in replacements {
                 path.send(writer, port, &replacement, now);
             }
@@ -176,7 +188,7 @@ impl<S: Socket> SendQueues<S> {
                 // hang Fast DDS, if another link has brought a fragment.
                 let datagram = self.heartbeats.add(&writer, &[ALL_READERS], &(first..=message));
                 flow.push(Queued { port, datagram, since: now, message });
-                transmission.given_up = transmission.given_up.max(first - 1);
+                destination.given_up = first - 1;
             } else if !heartbeat_readers.is_empty() && destination.skipped.is_empty() {
                 path.send(writer, port, &self.heartbeats.add(&writer, heartbeat_readers, &(1..=message)), now);
             }
@@ -261,6 +273,11 @@ impl Heartbeats {
             known.count = known.count.wrapping_add(1);
             known.count
         })
+    }
+
+    /// The participants that have a writer whose count will soon wrap.
+    pub(crate) fn exhausted(&self) -> impl Iterator<Item = ParticipantId> {
+        self.0.iter().filter(|(_, state)| state.count >= LAST_COUNT).map(|(writer, _)| writer.participant())
     }
 
     pub(crate) fn remove(&mut self, writer: &Guid) {

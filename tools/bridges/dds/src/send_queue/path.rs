@@ -4,6 +4,9 @@
 //! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally by
 //! bytes (fair queuing), so the few bytes of a command come before the next datagram of a camera. And a long datagram
 //! is cut into [short ones](SHORT_DATAGRAM), unless the link is known to be good.
+//!
+//! On a fast link, the receiver's socket is the bottleneck. It holds less than one image. So if no retransmission would
+//! repair an image, its flow is *paced*: it sends a limited burst in each millisecond.
 
 use super::rtps::{self, Part};
 use crate::entity::{Guid, ParticipantId};
@@ -149,6 +152,19 @@ impl<S: Socket> Path<S> {
         }
     }
 
+    /// Makes the writer's next datagram wait in its flow, which then sends about `burst` bytes in each millisecond.
+    pub(super) fn pace(&mut self, writer: Guid, burst: usize, now: Time) {
+        self.flow(writer, now).burst = Some(burst);
+    }
+
+    fn flow(&mut self, writer: Guid, now: Time) -> &mut Flow {
+        if self.is_idle() {
+            self.filled = (now, self.socket.load().waiting);
+            self.last_progress = now;
+        }
+        self.flows.entry(writer).or_insert_with(|| Flow::new(self.virtual_time))
+    }
+
     /// Sends a datagram, or queues it.
     pub(super) fn send(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
         if datagram.len() <= SHORT_DATAGRAM {
@@ -161,16 +177,13 @@ impl<S: Socket> Path<S> {
 
     pub(super) fn send_uncut(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
         self.last_used = now;
-        if self.is_idle() {
-            let load = self.socket.load();
-            if self.has_room(load) && self.socket.send(port, datagram) {
-                return;
-            }
-            self.filled = (now, load.waiting);
-            self.last_progress = now;
+        let may_overtake = self.flows.iter().all(|(other, flow)| *other != writer && flow.burst.is_some());
+        if may_overtake && self.has_room(self.socket.load()) && self.socket.send(port, datagram) {
+            self.filled.1 += datagram.len();
+            return;
         }
         let message = rtps::messages(datagram).into_iter().map(|(sequence, _)| sequence).max().unwrap_or(0);
-        let flow = self.flows.entry(writer).or_insert_with(|| Flow::new(self.virtual_time));
+        let flow = self.flow(writer, now);
         if flow.bytes < MAX_QUEUED_BYTES {
             flow.push(Queued { port, datagram: datagram.to_vec(), since: now, message });
         }
@@ -182,11 +195,15 @@ impl<S: Socket> Path<S> {
         self.measure_link(load, now);
         let is_stalled = now - self.last_progress > STALL_TIMEOUT;
         self.is_socket_full = false;
+        for flow in self.flows.values_mut() {
+            flow.sent_in_burst = 0;
+        }
         while is_stalled || self.has_room(load) {
             // Fair queuing: choose the flow that will have sent the fewest bytes after its next datagram.
             let finish_time =
                 |flow: &Flow| flow.virtual_time + flow.next().map_or(0, |next| next.datagram.len() as u64);
-            let Some((&writer, flow)) = self.flows.iter_mut().min_by_key(|(_, flow)| finish_time(flow)) else { break };
+            let ready = self.flows.iter_mut().filter(|(_, it)| it.burst.is_none_or(|burst| it.sent_in_burst < burst));
+            let Some((&writer, flow)) = ready.min_by_key(|(_, flow)| finish_time(flow)) else { break };
             if flow.next().is_some_and(|next| !self.socket.send(next.port, &next.datagram)) {
                 self.is_socket_full = true;
                 break;
@@ -253,6 +270,10 @@ pub(super) struct Flow {
     /// scale.
     virtual_time: u64,
     bytes: usize,
+    /// How many bytes the flow may send each time that the socket is filled, and how many it has sent. `None`: the flow
+    /// is not paced.
+    burst: Option<usize>,
+    sent_in_burst: usize,
     queue: VecDeque<Queued>,
     /// The messages and fragments in `queue`, for finding duplicates.
     parts: HashSet<(u16, Part)>,
@@ -330,6 +351,7 @@ impl Flow {
         let Some(sent) = self.queue.pop_front() else { return };
         self.forget(&sent);
         self.virtual_time += sent.datagram.len() as u64;
+        self.sent_in_burst += sent.datagram.len();
         while self.waiting.front().is_some_and(|oldest| oldest.message <= sent.message) {
             self.waiting.pop_front();
         }

@@ -1,8 +1,12 @@
 //! Simulated links. Time passes in steps of a millisecond.
 
 use super::rtps::tests::{fragment, full_datagram, heartbeat};
+use super::transmission::SAFE_BURST;
 use super::*;
 use crate::entity::ParticipantId;
+use crate::testing::endpoint;
+use shoal_bridge_core::endpoint::Endpoint;
+use shoal_rmw::{Kind, Qos, TypeHash};
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -283,7 +287,7 @@ fn a_large_message_replaces_no_small_one_within_the_depth_and_the_transmission_h
         network.depth = Some(Depth { of_writer: 4, in_overload });
         let transmission = network.write_image(&[0], sequence, 10);
         network.run(pause);
-        (transmission.skipped(None).map_or(0, |(_, count)| count), transmission.given_up)
+        (transmission.skipped(None).map_or(0, |(_, count)| count), transmission.given_up(None))
     };
     assert_eq!([1, 2, 3, 4, 5].map(|sequence| write(sequence, 1, 200)), [(0, 0); 5]);
     assert_eq!([write(6, 1, 0), write(7, 4, 0), write(8, 1, 0), write(9, 1, 0)], [(4, 5), (0, 3), (1, 6), (0, 6)]);
@@ -295,7 +299,7 @@ fn a_skip_on_a_multicast_path_or_for_one_local_port_is_counted() {
         let host = IpAddr::from(host);
         let destination = |(port, skipped)| {
             let path = PathKey { via: Via::Address(host), host, local_port: host.is_loopback().then_some(port) };
-            Destination { path, port, writer: Guid([1; 16]), skipped, coalescer: None }
+            Destination { path, port, writer: Guid([1; 16]), skipped, given_up: 0, coalescer: None }
         };
         let destinations = [(7400, vec![]), (7402, vec![3, 4])].map(destination).into();
         let transmission = Transmission { destinations, ..Transmission::default() };
@@ -440,4 +444,79 @@ fn a_receiver_on_this_computer_loses_nothing_in_a_pause_and_keeps_no_queue_when_
     network.links[0].borrow_mut().bytes_per_step = 0;
     network.write_image(&[0], 2, 20);
     assert!(network.steps_until(|network| network.queues.is_idle()) < 1100);
+}
+
+#[test]
+fn a_paced_image_leaves_in_bursts_that_fit_a_socket_and_delays_no_command() {
+    let mut network = Network::new(&[100_000, 100_000]);
+    let mut transmission = Transmission::for_topic(1, None, GoodLinks::default());
+    transmission.pace.add(&[[10, 0, 0, 0].into()].into(), 960_000, Duration::from_millis(100));
+    for number in 1..=120 {
+        network.send(0, &fragment(CAMERA, 1, number, 8000), Some(&mut transmission));
+        network.links[1].borrow_mut().step();
+        network.send(1, &fragment(CAMERA, 1, number, 8000), Some(&mut transmission));
+    }
+    assert_eq!(network.steps_of_command(0, 1), 1);
+    assert_eq!(network.arrived(1), 120, "the other host has no best-effort reader");
+    while network.arrived(0) < 121 {
+        let before = network.arrived(0);
+        network.step();
+        assert!((1..=SAFE_BURST.div_ceil(8000)).contains(&(network.arrived(0) - before)));
+    }
+}
+
+#[test]
+fn pacing_leaves_half_of_the_period_free() {
+    let burst = |length, millis| {
+        let mut pace = Pace::default();
+        pace.add(&[[10, 0, 0, 0].into()].into(), length, Duration::from_millis(millis));
+        pace.0.into_values().next()
+    };
+    assert_eq!([burst(60_000, 100), burst(1 << 20, 1)], [None, None]);
+    assert_eq!([burst(1 << 20, 100), burst(6_000_000, 30)], [Some(SAFE_BURST), Some(400_000)]);
+}
+
+#[test]
+fn a_writer_is_reported_long_before_its_heartbeat_count_wraps() {
+    let (mut heartbeats, writer) = (Heartbeats::default(), Guid([1; 16]));
+    heartbeats.writer(&writer).count = LAST_COUNT - 1;
+    assert_eq!(heartbeats.exhausted().count(), 0);
+    heartbeats.add(&writer, &[ALL_READERS], &(1..=1));
+    assert_eq!(Vec::from_iter(heartbeats.exhausted()), [writer.participant()]);
+}
+
+#[test]
+fn the_overload_of_a_dead_address_gives_up_nothing_for_its_peer() {
+    let mut network = Network::new(&[1000, 0]);
+    network.depth = Some(Depth { of_writer: 5, in_overload: 1 });
+    let live = [[10, 0, 0, 0].into()].into();
+    let mut given_up = (0, 0);
+    for sequence in 1..=25 {
+        let transmission = network.write_image(&[0, 1], sequence, 5);
+        given_up = (transmission.given_up(Some(&live)), transmission.given_up(None));
+        network.run(33);
+    }
+    assert_eq!(given_up, (0, 24));
+}
+
+#[test]
+fn a_reader_with_another_type_hash_gets_only_gaps_until_it_leaves() {
+    let mut network = Network::new(&[1000]);
+    let with_hash = |kind, digits: &str| {
+        let type_hash = TypeHash::parse(&format!("RIHS01_{}", digits.repeat(32))).expect("a hash");
+        Endpoint { type_hash, ..endpoint(kind, Qos::DEFAULT) }
+    };
+    let (same, other, message) = (Guid([4; 16]), Guid([5; 16]), fragment(CAMERA, 1, 1, 100));
+    let writer = rtps::writer(&message);
+    network.queues.type_filter.add_writer(writer, &with_hash(Kind::Publisher, "11"));
+    let readers = [(same, with_hash(Kind::Subscription, "11")), (other, with_hash(Kind::Subscription, "22"))];
+    network.queues.type_filter.set_endpoints(&readers, network.now);
+    network.send(0, &message, None);
+    let arrived = network.drain(0);
+    assert_eq!(Vec::from_iter(arrived.iter().flat_map(|datagram| rtps::messages(datagram))), [(1, same)]);
+    assert!(arrived.contains(&rtps::gaps(&message, &writer, &[other], &(1..=1))));
+
+    network.queues.type_filter.set_endpoints(&readers[..1], network.now);
+    network.send(0, &message, None);
+    assert_eq!(network.drain(0), [message]);
 }

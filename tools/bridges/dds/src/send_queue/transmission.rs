@@ -8,8 +8,9 @@
 use super::path::{Depth, MAX_DATAGRAM, PathKey};
 use super::rtps;
 use crate::entity::Guid;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
+use std::time::Duration;
 
 /// The links that can take more than usual, according to the readers' [acknowledgements](crate::deliveries).
 #[derive(Default)]
@@ -20,6 +21,24 @@ pub(crate) struct GoodLinks {
     pub(crate) heartbeat_readers: Vec<Guid>,
 }
 
+/// A default socket has room for this many bytes of datagrams, even while its reader does not run.
+pub(super) const SAFE_BURST: usize = 80_000;
+
+/// Spreads a large message over time for some hosts. For each, it has the bytes that a port gets in a millisecond.
+#[derive(Default)]
+pub(crate) struct Pace(pub(super) HashMap<IpAddr, usize>);
+
+impl Pace {
+    /// Paces a message for a peer, whose socket gets a copy through each of its `addresses`. `period` is the time since
+    /// the writer's last message. A message takes at most half of it, so that pacing does not limit the throughput.
+    pub(crate) fn add(&mut self, addresses: &HashSet<IpAddr>, length: usize, period: Duration) {
+        let burst = (SAFE_BURST / addresses.len().max(1)).max(2 * length / period.as_millis().max(1) as usize);
+        if length > burst {
+            self.0.extend(addresses.iter().map(|address| (*address, burst)));
+        }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Transmission {
     pub(super) destinations: Vec<Destination>,
@@ -28,8 +47,7 @@ pub(crate) struct Transmission {
     /// The KEEP_LAST depth. `None`: no message replaces another, or the send queues cannot tell which one.
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
-    /// The highest sequence number that the bridge has told an overloaded host not to wait for.
-    pub(crate) given_up: u64,
+    pub(crate) pace: Pace,
 }
 
 /// One address and port that the message goes to.
@@ -39,13 +57,15 @@ pub(super) struct Destination {
     pub(super) writer: Guid,
     /// The sequence numbers that the host skips: earlier messages that were dropped from its queue, or this message.
     pub(super) skipped: Vec<u64>,
+    /// The highest sequence number that the bridge has told the host not to wait for, because it is overloaded.
+    pub(super) given_up: u64,
     /// `None`: this destination gets short datagrams.
     pub(super) coalescer: Option<Coalescer>,
 }
 
 impl Transmission {
     pub(crate) fn for_topic(sequence: u64, depth: Option<Depth>, good_links: GoodLinks) -> Self {
-        Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, given_up: 0 }
+        Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, pace: Pace::default() }
     }
 
     /// How many messages a peer with these `addresses` misses because of this message, and one of the addresses. A peer
@@ -56,6 +76,12 @@ impl Transmission {
         let is_skipped_on_all = |sequence: &&u64| routes.iter().all(|route| route.skipped.contains(sequence));
         let count = first.skipped.iter().filter(is_skipped_on_all).count();
         (count > 0).then_some((first.path.host, count as u64))
+    }
+
+    /// The last message for which a peer with these `addresses` was told not to wait. Fast DDS also sends to a peer's
+    /// dead addresses, such as Docker's. Their queues are always overloaded, but the peer learns nothing of that.
+    pub(crate) fn given_up(&self, addresses: Option<&HashSet<IpAddr>>) -> u64 {
+        self.routes_to(addresses).iter().map(|route| route.given_up).max().unwrap_or(0)
     }
 
     /// The destinations that lead to a peer. If the bridge cannot tell which they are, it assumes the one that has

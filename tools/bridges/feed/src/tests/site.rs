@@ -79,7 +79,7 @@ pub(super) struct Site {
 }
 
 fn sender(qos: Qos, days: u64, rng: &mut Rng) -> FeedSender {
-    FeedSender::new(Offer { token: String::new(), origin: 1, lease: None }, qos, days, rng.u32(..))
+    FeedSender::new(Offer { token: String::new(), origin: 1, lease: None, keys: None }, qos, days, rng.u32(..))
 }
 
 fn receiver(qos: Qos, readers: &[LocalSubscription], subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<Proxy> {
@@ -176,7 +176,7 @@ impl Site {
 
     /// The messages with even numbers have one key, and the others another.
     pub(super) fn with_two_keys(mut self) -> Self {
-        self.sender.set_keys(Box::new(|message| Key([message[HEADER] % 2; 16])));
+        self.sender.set_key_of(Box::new(|message| Key([message[HEADER] % 2; 16])));
         self
     }
 

@@ -408,6 +408,12 @@ impl<'a> Connection<'a> {
         state.watchdog.measure(peer, &link, now);
         if let Some(datagrams) = &mut state.datagrams {
             datagrams.probe();
+            if peer.tcp().is_some_and(|tcp| datagrams.limit.review(now, tcp.segments, tcp.retransmitted_segments)) {
+                self.setup.links.warn_once(format!(
+                    "the network to {} loses many UDP packets but few of TCP, so best-effort messages now use TCP",
+                    link.address
+                ));
+            }
             link.state.lock().has_datagrams = datagrams.are_used();
         }
         let needs_keep_alive = state.watchdog.check_failover(peer, &link)?;

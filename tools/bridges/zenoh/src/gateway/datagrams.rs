@@ -9,8 +9,12 @@
 //!
 //! Both sides derive the keys from a secret of the connection. With TLS, no third party knows that secret. A side relies
 //! on datagrams only while it knows that they arrive. So where UDP is blocked, everything goes through the stream.
+//!
+//! Some networks limit the rate of UDP. A side also uses the stream while the peer loses many datagrams and the stream
+//! loses nearly nothing. If both lose packets, the link itself is bad, and datagrams are better.
 
 use super::batch::{Batch, WHOLE_BATCH};
+use super::udp_limit::{DatagramLosses, UdpLimit};
 use parking_lot::Mutex;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
@@ -26,10 +30,11 @@ use tokio::sync::mpsc;
 const PIECE: usize = 1180;
 
 /// The flags of a datagram. `RECEIVES`: its sender has recently received a datagram from the peer. `FIRST`, `LAST`: the
-/// datagram has the first or the last piece of a batch.
+/// datagram has the first or the last piece of a batch. `LOSES`: its sender keeps missing many of the peer's datagrams.
 const RECEIVES: u8 = 1;
 const FIRST: u8 = 2;
 const LAST: u8 = 4;
+const LOSES: u8 = 8;
 
 const HEADER: usize = 16;
 
@@ -100,6 +105,8 @@ pub(super) struct Datagrams {
     wanted: Option<Instant>,
     last_sent: Option<Instant>,
     has_worked: bool,
+    losses: DatagramLosses,
+    pub(super) limit: UdpLimit,
 }
 
 fn is_recent(moment: Option<Instant>, period: Duration) -> bool {
@@ -141,6 +148,8 @@ impl Datagrams {
             wanted: None,
             last_sent: None,
             has_worked: false,
+            losses: DatagramLosses::default(),
+            limit: UdpLimit::default(),
         })
     }
 
@@ -153,14 +162,14 @@ impl Datagrams {
     }
 
     pub(super) fn are_used(&self) -> bool {
-        is_recent(self.confirmed, RECEIVE_TIMEOUT)
+        is_recent(self.confirmed, RECEIVE_TIMEOUT) && !self.limit.is_limited
     }
 
-    /// Sends a batch as datagrams, provided that UDP has ever worked on this link. Returns false if the batch must also
-    /// go over TCP, because the peer has not confirmed a datagram recently. Zenoh discards the second copy.
+    /// Sends a batch as datagrams, provided that UDP has ever worked on this link and is not limited. Returns false if
+    /// the batch must go over TCP, as it does without a recent confirmation. Zenoh discards a second copy.
     pub(super) fn send(&mut self, batch: &Batch) -> bool {
         let last = batch.content().len().saturating_sub(1) / PIECE;
-        if self.has_worked {
+        if self.has_worked && !self.limit.is_limited {
             for (at, piece) in batch.content().chunks(PIECE).enumerate() {
                 self.seal_and_send((u8::from(at == 0) * FIRST) | (u8::from(at == last) * LAST), piece);
             }
@@ -179,13 +188,16 @@ impl Datagrams {
     fn seal_and_send(&mut self, piece_flags: u8, content: &[u8]) {
         self.sent += 1;
         self.last_sent = Some(Instant::now());
-        let flags = piece_flags | (u8::from(is_recent(self.last_received, RECEIVE_TIMEOUT)) * RECEIVES);
+        let receives = u8::from(is_recent(self.last_received, RECEIVE_TIMEOUT)) * RECEIVES;
+        let flags = piece_flags | receives | (u8::from(self.losses.are_lasting()) * LOSES);
         let mut bytes = [&self.link[..], &self.sent.to_le_bytes(), &[flags], content].concat();
         let tag = self.sealing.seal_in_place_separate_tag(nonce(self.sent), Aad::empty(), &mut bytes[HEADER..]);
         let Ok(tag) = tag else { return };
         bytes.extend_from_slice(tag.as_ref());
         // Any datagram may be lost.
-        let _ = self.port.socket.try_send_to(&bytes, self.peer);
+        if self.port.socket.try_send_to(&bytes, self.peer).is_err() && !content.is_empty() {
+            self.limit.last_overflow = self.last_sent;
+        }
     }
 
     /// Decrypts a datagram, and returns the batch that it completes. `None`: the batch is incomplete, or the datagram
@@ -202,6 +214,8 @@ impl Datagrams {
             self.peer = Some(from).filter(|from| from.ip() == self.peer.ip())?;
         }
         let is_next = self.received == counter - 1;
+        self.losses.record_arrival(Instant::now(), counter - self.received - 1);
+        self.limit.peer_loses = flags & LOSES != 0;
         self.received = counter;
         self.last_received = Some(Instant::now());
         self.confirmed = if flags & RECEIVES != 0 { self.last_received } else { None };

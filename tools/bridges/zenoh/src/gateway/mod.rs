@@ -31,4 +31,5 @@ mod release;
 pub(crate) mod sockets;
 mod tcp;
 mod tls;
+mod udp_limit;
 mod watchdog;

@@ -56,7 +56,7 @@ fn recover(proxy: &mut ProxyClient<Pending>, request: Pending) {
     match Recovery::of(proxy.service(), &bytes) {
         Recovery::Repeat => {
             // If this fails, the caller's bridge repeats the request.
-            let _ = proxy.send(&Serialized { bytes: &bytes, relayed: None }, request);
+            let _ = proxy.send(&Serialized::new(&bytes, None), request);
         }
         Recovery::LookUp => {
             // Without a reply, the caller's bridge repeats the request for a while.

@@ -53,6 +53,7 @@ impl Feed {
 type Feeds = Mutex<HashMap<Id, Arc<Mutex<Feed>>>>;
 
 pub(crate) struct FeedReceivers {
+    context: Arc<Context>,
     all: Arc<Feeds>,
     pub(crate) watermarks: Arc<Mutex<Watermarks>>,
     /// When each feed has to be polled next.
@@ -92,12 +93,12 @@ impl FeedReceivers {
     /// Starts receiving the frames that are sent to this address.
     pub(crate) fn new(context: Arc<Context>, session: &Session, address: String, inbox: &Inbox) -> Result<Self> {
         let all = Arc::<Feeds>::default();
-        let watermarks = Arc::new(Mutex::new(Watermarks::new(context)));
+        let watermarks = Arc::new(Mutex::new(Watermarks::new(context.clone())));
         let (shared, shared_watermarks, inbox) = (all.clone(), watermarks.clone(), inbox.clone());
         let frames = session.declare_subscriber(address).allowed_origin(Locality::Remote);
         let frames = frames.callback(move |sample| receive(&shared, &shared_watermarks, &inbox, &sample)).wait();
         let frames = frames.map_err(link("cannot listen to other bridges"))?;
-        Ok(Self { all, watermarks, due: HashMap::new(), _frames: frames })
+        Ok(Self { context, all, watermarks, due: HashMap::new(), _frames: frames })
     }
 
     /// Calls `change` on a feed, and updates the time at which the feed is due. `None`: there is no feed with this ID.
@@ -151,9 +152,15 @@ impl FeedReceivers {
     pub(crate) fn on_frame(&mut self, Frame { from, feed: id, round, body }: Frame, outbox: &Outbox) {
         let transmit = match body {
             FrameBody::Offer(offer) => {
-                let watermarks = self.watermarks.clone();
+                let (context, watermarks) = (self.context.clone(), self.watermarks.clone());
                 self.with(id, |feed| {
                     let answer = feed.receiver.accept(now(), round, &offer);
+                    // The proxy looks the keys up at its first message, and so does a feed that passes it on.
+                    if let (Some(_), Some(keys)) = (&answer, &offer.keys)
+                        && let Err(reason) = context.describe_keys(keys)
+                    {
+                        log::warn!("{}", reason.to_string().escape_debug());
+                    }
                     // No entry has arrived yet, so continue from the watermark of an earlier proxy.
                     if feed.receiver.sequence().is_none() {
                         let stream = feed.stream.insert(stream_id(&feed.key, offer.origin));

@@ -312,7 +312,7 @@ impl Publication {
         }
         self.has_looked_up_keys = true;
         if let Some(keys) = destination.key_fields() {
-            feed.set_keys(Box::new(move |message| keys.key(message)));
+            feed.set_keys(keys);
         }
     }
 
@@ -387,7 +387,7 @@ impl Publication {
             // Successive publishers of a journal are one stream. `round` numbers the attempts to run the feed, and
             // starts at random so that it differs from the rounds of other bridges.
             let origin = self.local.progress.journal.unwrap_or(id) as u32;
-            let offer = Offer { token: sender.token, origin, lease: None };
+            let offer = Offer { token: sender.token, origin, lease: None, keys: None };
             let round = RandomState::new().hash_one(());
             return Ok(Transport::Feed(id, Box::new(FeedSender::new(offer, self.local.qos, self.days, round as u32))));
         }

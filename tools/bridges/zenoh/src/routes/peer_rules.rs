@@ -137,7 +137,7 @@ mod tests {
         let mark = frame::own_mark();
         let token = format!("@ros2_lv/0/1/0/1/MP/%/%/n/%{topic}/a::msg::dds_::B_/h/::,7:,:,:,,/{mark}:1");
         let feed = frame::id(&token::gid(&token));
-        (FrameBody::Offer(Offer { token, origin: 0, lease: None }), feed)
+        (FrameBody::Offer(Offer { token, origin: 0, lease: None, keys: None }), feed)
     }
 
     #[test]

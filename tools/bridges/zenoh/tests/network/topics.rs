@@ -1,11 +1,12 @@
 //! Topics cross both ways, once and in order.
 
 use crate::common::*;
-use crate::pair::{until_matched, until_taken};
+use crate::pair::{pair, until_matched, until_taken};
 use crate::peer::Listener;
 use crate::running::{Running, until, until_or};
 use crate::scene::scene;
-use shoal_rmw::{Kind, graph};
+use shoal_rmw::{KeyFields, Kind, Publisher, Subscription, TypeInfo, graph};
+use std::sync::Arc;
 
 fn until_heard(listener: &Listener, count: usize) -> Vec<Vec<u8>> {
     let look = || Some(listener.bodies()).filter(|bodies| bodies.len() >= count);
@@ -178,4 +179,27 @@ fn the_last_message_of_a_latched_publisher_arrives_while_another_history_is_awai
     talker.say(&[2]);
     drop(talker);
     assert_eq!(until_taken(&subscription, 1), [[2]]);
+}
+
+#[test]
+fn a_computer_without_the_definition_of_a_type_keeps_the_message_of_a_rare_key() {
+    let pair = pair(&[], &[]);
+    let idl = "module test { module msg { struct Bytes { @key uint32 key; }; }; };";
+    let model = shoal_message::idl::parse_definition("test/msg/Bytes", idl).expect("a type");
+    let keys = Arc::new(KeyFields::of(model).expect("a key"));
+    let ty = TypeInfo { hash: keys.model().hash(), ..bytes_type() };
+    pair.robot.node.context().describe_keys(&keys).expect("there is room");
+    let publisher = Publisher::new(&pair.robot.node, "/t", ty.clone(), latched(1)).expect("a publisher");
+    publisher.keep_by_key(keys).expect("nothing was sent");
+    let join = || {
+        Subscription::new(&pair.laptop.node, "/t", ty.clone(), latched(10), Default::default()).expect("a subscription")
+    };
+    let first = join();
+    until_matched(&publisher, 1);
+    let messages = [[1, 0, 0, 0], [2, 0, 0, 0]];
+    for message in messages {
+        send(&publisher, message);
+    }
+    assert_eq!(until_taken(&first, 2), messages);
+    assert_eq!(until_taken(&join(), 2), messages);
 }

@@ -15,7 +15,7 @@ use crate::diagnosis::role::Role;
 use crate::diagnosis::stages::{LATE, Pairing, ReaderState};
 use crate::diagnosis::timing::Work;
 use crate::format::{distinct, list};
-use shoal_registry::Kind;
+use shoal_registry::{Kind, Scope};
 use shoal_rmw::TypeHash;
 use shoal_rmw::action_names::{SEND_GOAL, is_of_action, is_part};
 use shoal_rmw::tools::remote_identity;
@@ -239,10 +239,12 @@ impl<'a> Topic<'a> {
 }
 
 /// Whether messages between two endpoints would pass through this computer. Two remote endpoints communicate directly.
-/// The messages of a forwarded endpoint do pass this computer, and that endpoint has no remote identity.
+/// The messages of a forwarded endpoint do pass this computer, but only to another bridge or a local node.
 fn may_meet(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
     let are_both_remote = remote_identity(sender.detail).is_some() && remote_identity(reader.detail).is_some();
-    !are_both_remote && sender.detail.scope.sees(reader.detail.scope)
+    let share_a_bridge =
+        matches!(sender.detail.scope, Scope::Bridge(_)) && sender.detail.ctx_id == reader.detail.ctx_id;
+    !are_both_remote && !share_a_bridge && sender.detail.scope.sees(reader.detail.scope)
 }
 
 /// Drops outdated proxies. DDS announces a service without a type hash, and a bridge creates a second proxy once it

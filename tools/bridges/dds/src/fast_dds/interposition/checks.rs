@@ -56,6 +56,11 @@ impl Setup {
         }
     }
 
+    /// Whether Fast DDS may discover a reader before the bridge can check that it does not run ROS 2 Humble.
+    pub(crate) fn hides_discovery(&self) -> bool {
+        self.is_secured || self.has_tcp || self.has_shared_memory
+    }
+
     /// A sentence or two for each guarantee that does not hold.
     pub(crate) fn caveats(&self) -> Vec<String> {
         let mut caveats = Vec::new();

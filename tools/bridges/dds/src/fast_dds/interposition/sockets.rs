@@ -134,13 +134,14 @@ fn prepare_receiving(socket: i32) {
     }
 }
 
-/// Records the sender and the acknowledgements of an incoming datagram. Also records the peers that may run Humble,
-/// which the newer form of `ros_discovery_info` can crash. `address` is a `sockaddr`.
+/// Records the sender, the acknowledgements and the new readers in an incoming datagram. `address` is a `sockaddr`.
 fn record_received(address: &[u8], bytes: &[u8]) {
     let (Some(participant), Some(from)) = (sender(bytes), parse_address(address)) else { return };
-    if !announces_for_humble() {
-        for peer in send_queue::unidentified_peers(bytes) {
-            SOCKETS.lock().queues.announcement_filter.add_unidentified_peer(peer, now());
+    for reader in send_queue::described_readers(bytes) {
+        let queues = &mut SOCKETS.lock().queues;
+        queues.type_filter.add_described(&reader, now());
+        if !announces_for_humble() {
+            queues.announcement_filter.add_described(&reader, now());
         }
     }
     let mut all = ACKNOWLEDGEMENTS.lock();
@@ -281,6 +282,7 @@ pub(crate) fn forget_writer(writer: &Guid) {
     let queues = &mut SOCKETS.lock().queues;
     queues.history_filter.remove(writer);
     queues.backlog_filter.remove(writer);
+    queues.type_filter.remove(writer);
     queues.heartbeats.remove(writer);
 }
 

@@ -17,11 +17,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) use ffi::{has_fast_dds_headers, intercept_announcements, supports_keys};
 
-/// Whether the messages on `ros_discovery_info` use Humble's GIDs of 24 bytes. This never changes back.
-static IS_FOR_HUMBLE: AtomicBool = AtomicBool::new(false);
+/// Whether the messages on `ros_discovery_info` use Humble's GIDs of 24 bytes. That form harms no peer, so it holds
+/// until the first participant shows which transports Fast DDS uses.
+static IS_FOR_HUMBLE: AtomicBool = AtomicBool::new(true);
 
-pub(crate) fn announce_for_humble() {
-    IS_FOR_HUMBLE.store(true, Ordering::Relaxed);
+pub(crate) fn announce_for_humble(is_for_humble: bool) {
+    IS_FOR_HUMBLE.store(is_for_humble, Ordering::Relaxed);
 }
 
 pub(crate) fn announces_for_humble() -> bool {
