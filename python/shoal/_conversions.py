@@ -3,7 +3,6 @@ import re
 from typing import Any
 
 from ._entities import wrong_kind
-from ._memory import is_memory
 
 #: PointField.INT8 to PointField.FLOAT64, then INT64, UINT64 and BOOL, as numpy type codes.
 _POINT_TYPES = {1: "i1", 2: "u1", 3: "i2", 4: "u2", 5: "i4", 6: "u4", 7: "f4", 8: "f8", 9: "i8", 10: "u8", 11: "?"}
@@ -106,8 +105,8 @@ def data_as_bytes(message: Any, value: Any) -> Any:
     name = type(message).__name__
     if name not in ("Image", "PointCloud2") or not hasattr(kind, "hasobject") or kind == "u1" or kind.hasobject:
         return value
-    if not is_memory(value):
-        # For example an array on a GPU. elements() reports it.
+    if hasattr(value, "__cuda_array_interface__"):
+        # The array is on a GPU, which elements() reports.
         return value
     import numpy
     order = ">" if message.is_bigendian else "<"
@@ -127,6 +126,8 @@ def data_as_bytes(message: Any, value: Any) -> Any:
     if value.nbytes != size:
         raise ValueError(f"this {name} describes {size} bytes of data, and the array of shape {value.shape} has "
                          f"{value.nbytes}: correct the height and the step of the message")
+    # The arrays of other libraries have no flags.
+    value = numpy.asarray(value)
     if not value.flags.c_contiguous:
         raise ValueError(f"data cannot be this array of shape {value.shape}: its elements are not contiguous in memory "
                          f"(strides {value.strides}). Give it numpy.ascontiguousarray(value)")
