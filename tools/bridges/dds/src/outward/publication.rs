@@ -396,10 +396,12 @@ impl Publication {
         }
         state.buffer.0.clear();
         let limits = self.limits(now, mirror, &state.budget);
-        let Some(message) = self.cursor.message(ring, &limits, &mut state.buffer.0)? else {
+        let dropped_before = self.cursor.dropped;
+        let message = self.cursor.message(ring, &limits, &mut state.buffer.0)?;
+        if self.cursor.dropped > dropped_before {
             self.overload.record_skip();
-            return Ok(None);
-        };
+        }
+        let Some(message) = message else { return Ok(None) };
         if self.since.is_some() && message.sequence <= mirror.last_written.load(Ordering::Relaxed) {
             // An earlier relay has read this message, and DDS has sent it to all readers.
             return Ok(None);

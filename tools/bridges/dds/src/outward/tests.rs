@@ -386,6 +386,18 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
 }
 
 #[test]
+fn a_skip_at_the_end_of_a_burst_begins_an_overload_too() {
+    let mut stepped = Stepped::new(READER, depth(3));
+    stepped.network.lock().is_congested = true;
+    for body in 1..=4 {
+        send(&stepped.publisher, vec![body; 2 * SHORT_DATAGRAM]);
+    }
+    stepped.step(1000, &[]);
+    stepped.network.lock().is_congested = false;
+    assert_eq!(stepped.step(1600, &[]), [2, 4]);
+}
+
+#[test]
 fn young_messages_beyond_the_depth_are_no_burst_while_an_old_backlog_lasts() {
     let mut stepped = Stepped::new(READER, depth(1));
     let mut step = |millis: u64, bodies: &[u8], is_congested: bool| {

@@ -48,6 +48,9 @@ pub(crate) struct Transmission {
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
     pub(crate) pace: Pace,
+    /// These readers may still wait for a message that this one has replaced. A full reader would drop this message
+    /// too, and so each later one. So they get a heartbeat before it.
+    pub(crate) waiting_readers: Vec<Guid>,
 }
 
 /// One address and port that the message goes to.
@@ -65,7 +68,7 @@ pub(super) struct Destination {
 
 impl Transmission {
     pub(crate) fn for_topic(sequence: u64, depth: Option<Depth>, good_links: GoodLinks) -> Self {
-        Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, pace: Pace::default() }
+        Self { sequence: Some(sequence), depth, good_links, ..Self::default() }
     }
 
     /// How many messages a peer with these `addresses` misses because of this message, and one of the addresses. A peer
