@@ -123,6 +123,7 @@ def peers_and_rules(stage: Stage) -> None:
     with_peer = asking(stage, **LOCALHOST, ROS_STATIC_PEERS=link.address(laptop))
     local, remote = member(stage, robot, "local", with_peer), member(stage, laptop, "remote")
     exchange(local, remote, "/cmd_vel", 10)
+    remote.expect(["/local", "/remote"], "nodes")
     stage.check("ignored" not in local.program.errors(), f"the node logs {local.program.errors()}")
     other = member(stage, robot, "other", with_file(stage, "rules.toml", "deny = ['/cmd_vel']"))
     wait_for_log(other, "another node has started the bridge")

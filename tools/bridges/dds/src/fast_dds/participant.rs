@@ -112,7 +112,14 @@ impl Participant {
         let handle = plugin.created(handle)?;
         let setup = setup.get_or_init(|| {
             let setup = Setup::find(environment.security_folder.is_some());
-            announce_for_humble(humble.unwrap_or(setup.hides_discovery()));
+            let hides_discovery = setup.hides_discovery(!environment.discovery.static_peers.is_empty());
+            if hides_discovery && humble.is_none() {
+                log::info!(
+                    "with these transports the bridge acts as with --humble, so newer DDS nodes do not see the names \
+                     of this computer's nodes. If no node runs ROS 2 Humble, give --humble=false"
+                );
+            }
+            announce_for_humble(humble.unwrap_or(hides_discovery));
             setup
         });
         Ok(Arc::new(DdsNode { plugin, handle, setup: setup.clone() }))

@@ -56,9 +56,10 @@ impl Setup {
         }
     }
 
-    /// Whether Fast DDS may discover a reader before the bridge can check that it does not run ROS 2 Humble.
-    pub(crate) fn hides_discovery(&self) -> bool {
-        self.is_secured || self.has_tcp || self.has_shared_memory
+    /// Whether Fast DDS may send to a reader before the bridge can check that it does not run ROS 2 Humble. Shared
+    /// memory reaches only this computer, so it does not count for a bridge whose peers are named.
+    pub(crate) fn hides_discovery(&self, has_static_peers: bool) -> bool {
+        self.is_secured || self.has_tcp || (self.has_shared_memory && !has_static_peers)
     }
 
     /// A sentence or two for each guarantee that does not hold.
