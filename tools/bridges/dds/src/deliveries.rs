@@ -298,13 +298,6 @@ impl Deliveries {
         self.readers.get(reader).is_some_and(|reader| reader.is_silent(now))
     }
 
-    /// The readers that have answered, but have not acknowledged the message that the next one replaces.
-    pub(crate) fn readers_that_lack_the_oldest(&self) -> Vec<Guid> {
-        let oldest = (self.written + 1).saturating_sub(self.depth);
-        let lacking = self.readers.iter().filter(|(_, reader)| reader.acknowledged.is_some_and(|last| last < oldest));
-        lacking.map(|(guid, _)| *guid).collect()
-    }
-
     /// The throttled readers that answer, but have not acknowledged the last message.
     pub(crate) fn busy_readers(&self, now: Time) -> impl Iterator<Item = &Guid> {
         let is_busy =

@@ -196,7 +196,6 @@ impl Writer for DdsWriter {
         let mut transmission = Transmission::for_topic(self.deliveries.written + 1, depth, good_links);
         if is_large {
             transmission.pace = self.pace(begun, message.0.len(), readers);
-            transmission.waiting_readers = self.deliveries.readers_that_lack_the_oldest();
         }
         self.last_write = begun;
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.

@@ -115,7 +115,7 @@ impl<S: Socket> SendQueues<S> {
             }
         }
         let mut coalescer = None;
-        if let Some(Transmission { destinations, sequence, depth, good_links, pace, waiting_readers }) = transmission {
+        if let Some(Transmission { destinations, sequence, depth, good_links, pace }) = transmission {
             // The first datagram of a message to an address decides which messages that address skips, and whether a
             // `Coalescer` joins the fragments into long datagrams. All ports of one path skip the same messages.
             let known = destinations.iter().position(|it| it.path == key && it.port == port);
@@ -126,10 +126,6 @@ impl<S: Socket> SendQueues<S> {
                     (None, Some(sequence)) => path.make_room(&writer, sequence, *depth, now),
                     (None, None) => Vec::new(),
                 };
-                if let (Some(sequence), Some(depth), false) = (*sequence, *depth, waiting_readers.is_empty()) {
-                    let kept = sequence.saturating_sub(depth.of_writer) + 1..=sequence - 1;
-                    path.send(writer, port, &self.heartbeats.add(&writer, waiting_readers, &kept), now);
-                }
                 let is_lossless = key.local_port.is_some() || good_links.lossless_hosts.contains(&key.host);
                 let coalescer = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Coalescer::default);
                 destinations.push(Destination { path: key, port, writer, skipped, given_up: 0, coalescer });

@@ -520,14 +520,3 @@ fn a_reader_with_another_type_hash_gets_only_gaps_until_it_leaves() {
     network.send(0, &message, None);
     assert_eq!(network.drain(0), [message]);
 }
-
-#[test]
-fn a_reader_stops_waiting_for_a_replaced_message_before_the_next_one_arrives() {
-    let (mut network, reader, image) = (Network::new(&[10]), Guid([4; 16]), fragment(CAMERA, 7, 1, 4000));
-    let mut transmission =
-        Transmission::for_topic(7, Some(Depth { of_writer: 2, in_overload: 1 }), GoodLinks::default());
-    transmission.waiting_readers = vec![reader];
-    network.send(0, &image, Some(&mut transmission));
-    let heartbeat = rtps::heartbeats(&rtps::writer(&image), &[reader], &(6..=6), FIRST_COUNT + 1);
-    assert_eq!(network.drain(0), [heartbeat, image]);
-}

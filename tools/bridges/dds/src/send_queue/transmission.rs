@@ -48,9 +48,6 @@ pub(crate) struct Transmission {
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
     pub(crate) pace: Pace,
-    /// These readers may still wait for a message that this one has replaced. A full reader would drop this message
-    /// too, and so each later one. So they get a heartbeat before it.
-    pub(crate) waiting_readers: Vec<Guid>,
 }
 
 /// One address and port that the message goes to.
