@@ -6,7 +6,7 @@
 use crate::discovery::Graph;
 use crate::entity::{ParticipantId, peer_name};
 use crate::error::Result;
-use crate::fast_dds::{announce_for_humble, announces_for_humble, clear_unidentified_peers, unidentified_peers};
+use crate::fast_dds::{announce_for_humble, announces_for_humble, with_queues};
 use crate::participants::Participants;
 use shoal_bridge_core::time::Time;
 use std::time::Duration;
@@ -46,7 +46,7 @@ fn is_humble(graph: &Graph, peer: &ParticipantId) -> Option<bool> {
 
 /// Ends the pause for the peers that are identified or timed out. Switches to Humble's form if one of them needs it.
 fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()> {
-    let mut decided = unidentified_peers();
+    let mut decided = with_queues(|queues| queues.announcement_filter.unidentified_peers.clone());
     if let Some(peer) = decided.keys().find(|peer| is_humble(graph, peer) == Some(true)) {
         if !announces_for_humble() {
             log::warn!(
@@ -65,7 +65,7 @@ fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()
     }
     // Replace the announcements in the writers' histories, which may be in the newer form, before the pause ends.
     participants.announce_again()?;
-    clear_unidentified_peers(decided.keys());
+    with_queues(|queues| queues.announcement_filter.unidentified_peers.retain(|peer, _| !decided.contains_key(peer)));
     // Announce once more, so that the peers need not wait for a heartbeat to request what was dropped.
     participants.announce_again()
 }

@@ -13,7 +13,7 @@ use crate::discovery::{Discovery, Graph, own_participant};
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{DdsNode, DdsWriter, Mute, Participant, ParticipantFactory, add_announcement_writer, add_own};
+use crate::fast_dds::{DdsNode, DdsWriter, Mute, Participant, ParticipantFactory, add_own, with_queues};
 use crate::views::Views;
 use crate::writer::WriterFactory;
 use parking_lot::Mutex;
@@ -88,7 +88,7 @@ impl Participants {
             return Err(Error::Setting("an XML profile gives each participant the same GUID".into()));
         }
         for writer in own_node.writers(announcement::TOPIC)?.iter().filter(|it| it.guid.participant() == id) {
-            add_announcement_writer(writer.guid);
+            with_queues(|queues| queues.announcement_filter.writers.insert(writer.guid));
         }
         // The participants ignore each other, or each would store and match the endpoints of all the others.
         for earlier in add_own(id) {

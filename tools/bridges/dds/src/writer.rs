@@ -25,8 +25,10 @@ pub(crate) enum Route {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Congestion {
-    /// Earlier messages wait in the send queues.
+    /// Earlier messages wait in the send queues, because their links are full.
     Backlog,
+    /// A link is idle, but an earlier message is still being sent, because it is paced or the CPU is busy.
+    Sending,
     /// A [throttled](crate::deliveries) reader has not acknowledged the last message.
     Throttle,
 }

@@ -11,6 +11,7 @@ use crate::payload::Payload;
 use crate::send_queue::Transmission;
 use crate::writer::Responder;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::time::now;
 use std::cell::RefCell;
 use std::ptr::{from_mut, from_ref};
 use std::sync::Arc;
@@ -67,7 +68,7 @@ impl Responder for DdsService {
     }
 
     fn is_sending(&self) -> bool {
-        sockets::is_queued(&self.last_response.borrow())
+        sockets::with_queues(|queues| queues.is_queued(&self.last_response.borrow(), now()))
     }
 }
 

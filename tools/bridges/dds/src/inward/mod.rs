@@ -21,6 +21,7 @@
 mod forwarded;
 mod incarnation;
 mod loss_attribution;
+mod pause;
 mod primary_readers;
 mod proxy;
 #[cfg(test)]
@@ -54,9 +55,6 @@ use topic::Topic;
 
 /// How often a paused topic checks whether its subscriptions have made room.
 const PAUSE_POLL: Duration = Duration::from_millis(5);
-
-/// The main loop takes at most this many messages of a topic at a time.
-const MAX_RESUMED: usize = 1024;
 
 struct SubscriptionMirror {
     reader: DdsReader,
@@ -167,8 +165,7 @@ impl Inward {
         let must_wait = move |unread| {
             let Some(mut topic) = (depth >= KEEP_ALL_DEPTH).then(|| pausable.lock()) else { return false };
             let is_full = topic.is_full(unread);
-            if is_full && !topic.is_paused {
-                topic.is_paused = true;
+            if is_full && topic.pause.begin() {
                 inbox.send(Event::Paused(name.clone()));
             }
             is_full
@@ -288,14 +285,13 @@ impl Inward {
                 self.paused.insert(name);
                 continue;
             }
-            topic.is_paused = false;
-            topic.budget = Some(MAX_RESUMED);
-            let (readers, departed) = (topic.readers(), topic.departed.clone());
+            topic.pause.begin_resuming();
+            let readers = topic.readers();
             drop(topic);
             for mirror in readers.iter().filter_map(|reader| self.mirrors.get(reader)) {
                 mirror.reader.resume();
             }
-            shared.lock().budget = None;
+            let departed = shared.lock().pause.end_resuming();
             for writer in departed {
                 self.remove_writer(writer, &name);
             }

@@ -1,6 +1,7 @@
 //! One topic in a real domain. The tests play the DDS readers.
 
-use super::topic::{MAX_EARLY, MAX_LAG, MAX_PAUSED_BYTES};
+use super::pause::{MAX_LAG, MAX_PAUSED_BYTES};
+use super::topic::MAX_EARLY;
 use super::*;
 use crate::entity::SampleInfo;
 use crate::payload::Payload;
@@ -626,7 +627,7 @@ fn a_topic_pauses_for_a_keep_all_subscription_unless_another_one_prefers_new_mes
     topic.lock().remove_reader(&Gid([2; 16]));
 
     // The proxy of a writer that leaves during the pause stays for the messages in the reader.
-    topic.lock().is_paused = true;
+    assert!(topic.lock().pause.begin());
     bridge.inward.paused.insert("/t".into());
     bridge.inward.remove_writer(WRITER, "/t");
     assert!(bridge.inward.resume(at(1)).is_some() && topic.lock().proxies.len() == 1);

@@ -11,10 +11,9 @@
 //! Each local subscription has its own DDS reader, so one message may arrive once for each reader. A proxy publishes a
 //! new message only from its *primary readers*: those that skip no message which another reader will still get.
 //!
-//! A proxy never waits for a subscription, because its thread also receives other topics. For a slow KEEP_ALL
-//! subscription, the topic *pauses* its readers instead. DDS then keeps the messages, and makes a KEEP_ALL writer wait.
-//! All subscriptions share the proxies, so a topic pauses only if each of them is reliable and KEEP_ALL.
+//! All subscriptions share the proxies, so a topic [pauses](super::pause) only if each of them is reliable and KEEP_ALL.
 
+use super::pause::{MAX_LAG, Pause};
 use super::primary_readers::is_latched;
 use super::proxy::Proxy;
 use crate::entity::{Guid, Ignored, SampleInfo};
@@ -29,20 +28,9 @@ use std::time::Duration;
 
 /// Limits for the messages that arrive before their writer has a proxy: their number, their bytes and their age. A
 /// single message may be larger.
-pub(super) const MAX_EARLY: usize = 16_384;
+pub(super) const MAX_EARLY: usize = 2 * MAX_LAG;
 const MAX_EARLY_BYTES: usize = 256 << 20;
 const MAX_EARLY_AGE: Duration = Duration::from_secs(30);
-
-/// A topic pauses when a KEEP_ALL subscription has this many unread messages, or the bytes that are passed to
-/// [`Topic::new`].
-pub(super) const MAX_LAG: usize = MAX_EARLY / 2;
-
-/// A paused reader keeps up to 5,000 messages in the bridge's memory. Beyond this many bytes in all readers of a topic,
-/// they pass the messages on, and a slow subscription counts what it loses.
-pub(super) const MAX_PAUSED_BYTES: usize = 1 << 30;
-
-/// At most this many proxies of writers that have left stay during a pause.
-const MAX_DEPARTED: usize = 16;
 
 /// A history of this many bytes is large: it is not fetched again for a late joiner, if the proxies can repeat it.
 const LARGE_HISTORY: usize = 1 << 20;
@@ -73,15 +61,7 @@ pub(super) struct Topic {
     /// How many messages of each writer had no room in `early`, counted for each reader.
     overflow: HashMap<(Guid, Gid), u64>,
     losses: Losses,
-    /// The bytes of the longest message so far.
-    longest: usize,
-    max_lag_bytes: usize,
-    /// While the main loop resumes the readers: how many more messages it handles before it does its other work.
-    pub(super) budget: Option<usize>,
-    /// A reader has messages that it passes on only when the main loop resumes it.
-    pub(super) is_paused: bool,
-    /// The writers that have left during a pause. Their proxies stay for their last messages.
-    pub(super) departed: HashSet<Guid>,
+    pub(super) pause: Pause,
 }
 
 impl Topic {
@@ -97,26 +77,18 @@ impl Topic {
             early_bytes: 0,
             overflow: HashMap::new(),
             losses: Losses::default(),
-            longest: 1,
-            max_lag_bytes: max_lag_bytes.min(MAX_EARLY_BYTES / 2),
-            budget: None,
-            is_paused: false,
-            departed: HashSet::new(),
+            pause: Pause::new(max_lag_bytes.min(MAX_EARLY_BYTES / 2)),
         }
     }
 
     /// Whether a reader with this many `unread` messages has to pause.
     pub(super) fn is_full(&self, unread: usize) -> bool {
-        let wants_all = self.readers.iter().all(|(_, qos)| qos.depth >= KEEP_ALL_DEPTH);
-        if !wants_all || unread.saturating_mul(self.longest * self.readers.len()) > MAX_PAUSED_BYTES {
-            return false;
-        }
-        let limit = (self.max_lag_bytes / self.longest).clamp(2, MAX_LAG);
         // The copies that are kept in case Zenoh fails wait for no subscription.
         let awaits_proxy = self.early.back().is_some_and(|early| !self.ignored.contains_key(&early.info.writer));
-        self.budget == Some(0)
-            || (awaits_proxy && self.early.len() >= limit)
-            || self.proxies.values().any(|proxy| proxy.lossless_lag() >= limit)
+        let early = if awaits_proxy { self.early.len() } else { 0 };
+        let lag = || self.proxies.values().map(Proxy::lossless_lag).fold(early, usize::max);
+        self.readers.iter().all(|(_, qos)| qos.depth >= KEEP_ALL_DEPTH)
+            && self.pause.is_needed(lag(), unread * self.readers.len())
     }
 
     /// The readers, oldest first. The primary reader is among the first, so that no other one overtakes it.
@@ -125,10 +97,7 @@ impl Topic {
     }
 
     pub(super) fn remove_proxy(&mut self, writer: Guid) {
-        if self.is_paused && (self.departed.len() < MAX_DEPARTED || self.departed.contains(&writer)) {
-            self.departed.insert(writer);
-        } else {
-            self.departed.remove(&writer);
+        if !self.pause.keeps_proxy(writer) {
             self.proxies.remove(&writer);
         }
     }
@@ -182,7 +151,7 @@ impl Topic {
         for EarlyMessage { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
             proxy.receive(now, reader, info, message);
         }
-        self.departed.remove(&writer);
+        self.pause.record_return(&writer);
         self.proxies.insert(writer, proxy);
     }
 
@@ -197,8 +166,7 @@ impl Topic {
 
     /// Publishes a message that a DDS reader has received, or queues it until its writer has a proxy.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
-        self.longest = self.longest.max(message.0.len());
-        self.budget = self.budget.map(|budget| budget.saturating_sub(1));
+        self.pause.record_message(message.0.len());
         if let Some(proxy) = self.proxies.get_mut(&info.writer) {
             return proxy.receive(now, reader, info, message);
         }

@@ -61,7 +61,9 @@ impl Overload {
 
     pub(super) fn reason(&self) -> &'static str {
         match self.cause {
-            None => "they were replaced or had expired before the bridge could write them to DDS",
+            None | Some(Congestion::Sending) => {
+                "they were replaced or had expired before the bridge could write them to DDS"
+            }
             Some(Congestion::Backlog) => "newer ones have replaced them while earlier ones waited for the network",
             Some(Congestion::Throttle) => {
                 "a reliable DDS reader has asked in vain for several in a row, so the bridge sends one at a time"

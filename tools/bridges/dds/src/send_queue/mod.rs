@@ -2,7 +2,7 @@
 //!
 //! A participant sends everything through one blocking socket, under one lock. So a camera on a slow link would stall
 //! all other writers, also those whose readers are on another interface. Here no send blocks. A writer that is faster
-//! than its links finds out with [`SendQueues::is_congested`] that it should pause.
+//! than its links finds out with [`SendQueues::congestion`] that it should pause.
 //!
 //! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] (queue and
 //! socket) of its host. A host that falls too far behind skips whole messages. A GAP is the RTPS message by which a
@@ -21,6 +21,7 @@ pub(crate) use rtps::{Acknowledgement, acknowledgements, sender};
 pub(crate) use transmission::{GoodLinks, Pace, Transmission};
 
 use crate::entity::{Guid, ParticipantId};
+use crate::writer::Congestion;
 use filters::{AnnouncementFilter, BacklogFilter, HistoryFilter, TypeFilter, Verdict};
 use path::{Backlog, Path, PathKey, Queued};
 use shoal_bridge_core::time::Time;
@@ -211,19 +212,35 @@ impl<S: Socket> SendQueues<S> {
         self.paths.values().filter(|path| path.is_socket_full).map(|path| &path.socket)
     }
 
-    /// Whether the writer of this message should pause, because each of its hosts has a backlog or is refused by
+    /// Why the writer of this message should pause. It should if each of its hosts has a backlog or is refused by
     /// `can_take`. So one slow host does not make the other hosts wait.
-    pub(crate) fn is_congested(
+    pub(crate) fn congestion(
         &self,
         transmission: &Transmission,
         can_take: impl Fn(IpAddr) -> bool,
         now: Time,
-    ) -> bool {
-        let is_busy = |destination: &Destination| {
+    ) -> Option<Congestion> {
+        let mut congestion = None;
+        for destination in &transmission.destinations {
             let backlog = self.backlog(destination, now);
-            backlog.bytes > MAX_BACKLOG || backlog.age > MAX_BURST_TIME || !can_take(destination.path.host)
-        };
-        !transmission.destinations.is_empty() && transmission.destinations.iter().all(is_busy)
+            if backlog.bytes <= MAX_BACKLOG && backlog.age <= MAX_BURST_TIME && can_take(destination.path.host) {
+                return None;
+            }
+            if backlog.is_link_full {
+                congestion.get_or_insert(Congestion::Backlog);
+            } else {
+                congestion = Some(Congestion::Sending);
+            }
+        }
+        congestion
+    }
+
+    /// Call this after the writer was destroyed.
+    pub(crate) fn remove_writer(&mut self, writer: &Guid) {
+        self.history_filter.remove(writer);
+        self.backlog_filter.remove(writer);
+        self.type_filter.remove(writer);
+        self.heartbeats.0.remove(writer);
     }
 
     /// Whether datagrams of the writer of this message are still queued.
@@ -278,9 +295,5 @@ impl Heartbeats {
     /// The participants that have a writer whose count will soon wrap.
     pub(crate) fn exhausted(&self) -> impl Iterator<Item = ParticipantId> {
         self.0.iter().filter(|(_, state)| state.count >= LAST_COUNT).map(|(writer, _)| writer.participant())
-    }
-
-    pub(crate) fn remove(&mut self, writer: &Guid) {
-        self.0.remove(writer);
     }
 }

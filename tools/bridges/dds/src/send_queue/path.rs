@@ -88,6 +88,8 @@ pub(super) struct Backlog {
     pub(super) bytes: usize,
     /// How long the next datagram has waited.
     pub(super) age: Duration,
+    /// Otherwise the datagrams wait only for their pace, or for the thread that sends them.
+    pub(super) is_link_full: bool,
 }
 
 pub(super) struct Path<S> {
@@ -105,6 +107,8 @@ pub(super) struct Path<S> {
     pub(super) last_used: Time,
     /// The socket has refused a datagram that was within the window.
     pub(super) is_socket_full: bool,
+    /// The socket still had unsent bytes when it was last filled.
+    is_link_full: bool,
 }
 
 impl<S: Socket> Path<S> {
@@ -119,6 +123,7 @@ impl<S: Socket> Path<S> {
             slow_until: Time::default(),
             last_used: now,
             is_socket_full: false,
+            is_link_full: false,
         }
     }
 
@@ -138,7 +143,8 @@ impl<S: Socket> Path<S> {
 
     pub(super) fn backlog(&self, writer: &Guid, now: Time) -> Backlog {
         let Some(flow) = self.flows.get(writer) else { return Backlog::default() };
-        Backlog { bytes: flow.bytes, age: flow.next().map_or(Duration::ZERO, |next| now - next.since) }
+        let age = flow.next().map_or(Duration::ZERO, |next| now - next.since);
+        Backlog { bytes: flow.bytes, age, is_link_full: self.is_link_full }
     }
 
     /// Call this before the first datagram of a topic's message. Returns the messages that the host skips because its
@@ -160,6 +166,7 @@ impl<S: Socket> Path<S> {
     fn flow(&mut self, writer: Guid, now: Time) -> &mut Flow {
         if self.is_idle() {
             self.filled = (now, self.socket.load().waiting);
+            self.is_link_full = self.filled.1 > 0;
             self.last_progress = now;
         }
         self.flows.entry(writer).or_insert_with(|| Flow::new(self.virtual_time))
@@ -193,6 +200,7 @@ impl<S: Socket> Path<S> {
     pub(super) fn fill_socket(&mut self, now: Time) {
         let mut load = self.socket.load();
         self.measure_link(load, now);
+        self.is_link_full = load.waiting > 0;
         let is_stalled = now - self.last_progress > STALL_TIMEOUT;
         self.is_socket_full = false;
         for flow in self.flows.values_mut() {

@@ -148,6 +148,10 @@ impl Network {
         panic!("the simulation does not end");
     }
 
+    fn congestion(&self, transmission: &Transmission) -> Option<Congestion> {
+        self.queues.congestion(transmission, |_| true, self.now)
+    }
+
     fn arrived(&self, host: usize) -> usize {
         self.links[host].borrow().arrived.len()
     }
@@ -208,8 +212,8 @@ fn a_heartbeat_stays_behind_its_data_and_a_queued_fragment_is_not_queued_again()
 fn a_writer_pauses_until_its_only_link_has_caught_up() {
     let mut network = Network::new(&[5]);
     let transmission = network.write_image(&[0], 1, 10);
-    assert!(network.queues.is_congested(&transmission, |_| true, network.now));
-    network.steps_until(|network| !network.queues.is_congested(&transmission, |_| true, network.now));
+    assert_eq!(network.congestion(&transmission), Some(Congestion::Backlog));
+    network.steps_until(|network| network.congestion(&transmission).is_none());
     assert!(!network.queues.is_queued(&transmission, network.now));
     assert_eq!(network.write_image(&[0], 2, 10).skipped(None), None);
 }
@@ -224,7 +228,7 @@ fn without_a_depth_a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() 
         skipped += usize::from(transmission.skipped(Some(&[slow].into())) == Some((slow, 1)));
         assert_eq!(transmission.skipped(Some(&[slow, fast].into())), None, "a peer with both links has the message");
         network.run(100);
-        assert!(!network.queues.is_congested(&transmission, |_| true, network.now));
+        assert_eq!(network.congestion(&transmission), None);
     }
     network.steps_until(|network| network.queues.is_idle() && network.links[0].load().waiting == 0);
     assert!(skipped > 25);
@@ -462,6 +466,20 @@ fn a_paced_image_leaves_in_bursts_that_fit_a_socket_and_delays_no_command() {
         let before = network.arrived(0);
         network.step();
         assert!((1..=SAFE_BURST.div_ceil(8000)).contains(&(network.arrived(0) - before)));
+    }
+}
+
+#[test]
+fn a_paced_image_waits_for_the_network_only_if_its_link_is_full() {
+    for (megabits, expected) in [(100_000, Congestion::Sending), (50, Congestion::Backlog)] {
+        let mut network = Network::new(&[megabits]);
+        let mut transmission = Transmission::for_topic(1, None, GoodLinks::default());
+        transmission.pace.add(&[[10, 0, 0, 0].into()].into(), 960_000, Duration::from_millis(100));
+        for number in 1..=120 {
+            network.send(0, &fragment(CAMERA, 1, number, 8000), Some(&mut transmission));
+        }
+        network.run(5);
+        assert_eq!(network.congestion(&transmission), Some(expected));
     }
 }
 

@@ -7,7 +7,7 @@
 use super::loopback;
 use super::type_support::announces_for_humble;
 use crate::acknowledgements::Acknowledgements;
-use crate::entity::{Guid, ParticipantId};
+use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::send_queue::{self, Datagram, Load, SendQueues, Socket, Transmission, Via, acknowledgements, sender};
 use nix::errno::Errno;
@@ -15,7 +15,7 @@ use nix::libc;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::socket::{SockaddrLike, SockaddrStorage, getsockname, getsockopt, setsockopt, sockopt};
 use parking_lot::{Condvar, Mutex};
-use shoal_bridge_core::time::{Time, now};
+use shoal_bridge_core::time::now;
 use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -258,42 +258,6 @@ pub(crate) fn with_transmission<R>(transmission: Transmission, write: impl FnOnc
 /// Calls `access` while the send queues are locked, so `access` must not call into DDS.
 pub(crate) fn with_queues<R>(access: impl FnOnce(&mut SendQueues<HostSocket>) -> R) -> R {
     access(&mut SOCKETS.lock().queues)
-}
-
-/// Registers a writer of `ros_discovery_info`, whose datagrams are dropped while there are [`unidentified_peers`].
-pub(crate) fn add_announcement_writer(writer: Guid) {
-    SOCKETS.lock().queues.announcement_filter.writers.insert(writer);
-}
-
-/// The peers that may run ROS 2 Humble, each with the time since which the announcements pause for it.
-pub(crate) fn unidentified_peers() -> HashMap<ParticipantId, Time> {
-    SOCKETS.lock().queues.announcement_filter.unidentified_peers.clone()
-}
-
-pub(crate) fn clear_unidentified_peers<'a>(peers: impl Iterator<Item = &'a ParticipantId>) {
-    let unidentified_peers = &mut SOCKETS.lock().queues.announcement_filter.unidentified_peers;
-    for peer in peers {
-        unidentified_peers.remove(peer);
-    }
-}
-
-/// Call this after the writer was destroyed.
-pub(crate) fn forget_writer(writer: &Guid) {
-    let queues = &mut SOCKETS.lock().queues;
-    queues.history_filter.remove(writer);
-    queues.backlog_filter.remove(writer);
-    queues.type_filter.remove(writer);
-    queues.heartbeats.remove(writer);
-}
-
-/// Whether the writer of this message should pause.
-pub(crate) fn is_congested(transmission: &Transmission, can_take: impl Fn(IpAddr) -> bool) -> bool {
-    SOCKETS.lock().queues.is_congested(transmission, can_take, now())
-}
-
-/// Whether datagrams of the writer of this message are still queued.
-pub(crate) fn is_queued(transmission: &Transmission) -> bool {
-    SOCKETS.lock().queues.is_queued(transmission, now())
 }
 
 /// A participant sends no datagram from its start until this is dropped. So no peer discovers the participant, and no
