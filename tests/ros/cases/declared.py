@@ -1,4 +1,5 @@
 """What the user declares: expectations that `shoal doctor` checks, and QoS overrides."""
+import itertools
 import json
 import os
 import re
@@ -60,7 +61,7 @@ def expectations_from_a_healthy_robot_hold_until_its_lidar_stops(t: Trial) -> No
     driver, _, rviz = start_robot(t, lidar(), mapper(), viewer)
     # A lidar that gets no CPU for a third of the measurement has no steady stream.
     text = poll(lambda: shoal.run("doctor", "--write-expectations", "4"), lambda text: '\n[topics."/scan"]' in text)
-    t.check('# [topics."/goal"]' in text and "rviz2" not in text, text)
+    t.check('"/goal" = { publishers = ["/lidar"], subscribers = ["/mapper"] }' in text and "rviz2" not in text, text)
     rviz.kill()
     file = written(t, text)
     t.equal(violations(file, "--wait", str(PATIENCE)), [], "the violations of the healthy robot")
@@ -153,6 +154,46 @@ def a_frame_without_a_transform_fails_only_a_topic_with_max_age(t: Trial) -> Non
     t.check("remove its max-age" in " ".join(said.split()), said)
     said = shoal.run("doctor", "--expect", written(t, "[topics.scan]\nmax-gap = 60"), "--wait", str(PATIENCE / 2))
     t.check("all expectations hold" in said, said)
+
+
+@case(cores=0.2)
+def a_frame_in_a_tree_of_its_own_fails_the_check(t: Trial) -> None:
+    base = Node("base", outputs=[Output("/tf", TF, 10, frame="odom", child="base")])
+    mount = Node("mount", outputs=[Output("/tf_static", TF, frame="mast", child="base_link", is_latched=True)])
+    inputs = [Input("/scan", LaserScan), Input("/tf", TF), Input("/tf_static", TF, is_latched=True)]
+    start_robot(t, lidar(), base, mount, Node("mapper", inputs=inputs))
+    words = "in the frame base_link, whose tree begins at mast, and is not connected to odom"
+    file = written(t, "[topics.scan]\nmax-age = 60")
+    for command in (("why", "/scan"), ("doctor", "--expect", file)):
+        poll(lambda: shoal.run(*command), lambda said: words in " ".join(said.split()))
+
+
+@case(cores=0.2)
+def a_file_of_metrics_has_the_counters_of_a_robot(t: Trial) -> None:
+    def counters() -> list[float]:
+        shoal.run("top", "--prometheus", str(file), "--once")
+        series = r'^shoal_(?:sent|taken)_messages_total{kind="topic",name="/scan",node="/\w+",domain="\d+"} (\d+)$'
+        return [float(count) for count in re.findall(series, file.read_text(encoding="utf-8"), re.MULTILINE)]
+    file = Path(t.work, "shoal.prom")
+    sensor = Node("lidar", outputs=[Output("/scan", LaserScan, 50, limit=7)])
+    start_robot(t, mapper(), sensor)
+    poll(counters, lambda counts: counts == [7, 7])
+    t.equal([it.name for it in Path(t.work).glob("shoal.*")], ["shoal.prom"], "the files")
+
+
+@case(cores=0.2)
+def a_longer_measurement_sees_a_rare_pause(t: Trial) -> None:
+    def controller(me: Me) -> None:
+        ros.start("controller")
+        publish = ros.numbers("/level", ros.qos())
+        me.tell("up")
+        for number in itertools.count():
+            publish(number)
+            time.sleep(0.02 if number % 100 else 0.7)
+    t.fork(controller).expect()
+    start_robot(t, Node("base", inputs=[Input("/level", Int32)]))
+    poll(lambda: " ".join(shoal.run("why", "/level", "--for", "4").split()),
+         lambda said: re.search(r"Yes, but.*(has paused|held up) for (7\d\d ms|[\d.]+ s)", said))
 
 
 @case(timed=True, cores=0.2)

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from robots.judge import LATE, STUCK
-from robots.plan import CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, Robot, add_mistakes, draw_robot, with_fault
+from robots.plan import (CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, VIEWERS, Robot, add_mistakes, draw_robot,
+                         with_fault)
 from robots.running import RunningRobot
 from robots.times import SECOND
 from support.case import IS_LONG, Trial, case
@@ -77,9 +78,10 @@ def write_expectations(t: Trial, seed: int, robot: Robot) -> str:
     text = poll(lambda: running.ask("doctor", "--write-expectations", "3").text, lambda text: is_complete(text, robot))
     running.kill()
     print(f"robot {seed}:\n{text}", flush=True)
-    lasting = [node for node in robot.nodes.values() if node.life in ("spins", "is active") and not node.suffix]
-    expected = {f"/{node.name}" for node in lasting if not node.is_remote} - {"/rviz2"}
-    t.equal(set(re.findall(r'^ +"(.*)",$', text, re.MULTILINE)), expected, f"robot {seed}: the nodes in the file")
+    lasting = [node for node in robot.nodes.values() if node.life != "runs once" and node.name not in VIEWERS]
+    expected = {f"/{node.name}" + "_*" * bool(node.suffix) for node in lasting}
+    listed = re.findall(r'^ +(?:{ name = )?"(.*?)"', text.partition("\n]")[0], re.MULTILINE)
+    t.equal(set(listed), expected, f"robot {seed}: the nodes in the file")
     return text
 
 
@@ -95,8 +97,8 @@ def check_health(t: Trial, seed: int, robot: Robot, fault: str, part: str) -> Ou
     file.write_text(text, encoding="utf-8")
     draw = random.Random(f"health {seed}")
     if draw.getrandbits(1):
-        for visitor in ("rviz2", "plot"):
-            robot.nodes.pop(visitor, None)
+        for viewer in VIEWERS:
+            robot.nodes.pop(viewer, None)
     else:
         add_mistakes(robot)
     running = RunningRobot(t, seed, robot)

@@ -22,7 +22,7 @@ def questions(robot: Robot, draw: random.Random) -> list[tuple[str, ...]]:
     names = [robot.fault.question if robot.fault else draw.choice(robot.working)]
     names += draw.sample(robot.idle, min(1, len(robot.idle)))
     if robot.link:
-        names += [REMOTE_ONLY, "/plot"]
+        names += [REMOTE_ONLY, "/plotjuggler"]
     names.append(draw.choice([f"/{node.name}" for node in robot.nodes.values() if not node.suffix]))
     return [("doctor",), ("why", names[0]), ("why", draw.choice(names)), *(("why", name, "--json") for name in names)]
 

@@ -6,17 +6,21 @@ import random
 import string
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 import rclpy
 import rclpy.lifecycle
+from rclpy.action import ActionClient, ActionServer
 from rclpy.duration import Duration
 from std_srvs.srv import Trigger
 from support import ros
 from support.process import Me
+from test_msgs.action import Fibonacci
 
 from . import tf
 from .plan import Node, Output
+from .receipts import ReceiptWriter
 from .times import TimedGroup, Times
 
 #: The times by the node, the kind of event, and the topic or service. The kinds are "publisher", "subscription",
@@ -52,6 +56,7 @@ class RunningNode:
     def __init__(self, plan: Node, record: Record) -> None:
         self.plan = plan
         self.record = record
+        self.receipts = ReceiptWriter(plan.name)
         self.ticks: collections.Counter[str] = collections.Counter()
         self.stamps: dict[str, int] = {}
         create = rclpy.lifecycle.LifecycleNode if plan.life in TRANSITIONS else rclpy.node.Node
@@ -65,7 +70,10 @@ class RunningNode:
                                           callback_group=TimedGroup(self.times("subscription", end.topic)),
                                           raw=end.kind is tf.TF)
         for name in plan.services:
-            self.node.create_service(Trigger, name, self.answer)
+            self.node.create_service(Trigger, name, functools.partial(self.answer, name))
+        self.servers = [ActionServer(self.node, Fibonacci, name, functools.partial(self.execute, name))
+                        for name in plan.actions]
+        self.action_clients = {name: ActionClient(self.node, Fibonacci, name) for name in plan.goals}
         # No executor spins a second node.
         self.caller = rclpy.node.Node(f"{plan.name}_calls") if plan.life == "takes no response" else self.node
         self.clients = {name: self.caller.create_client(Trigger, name) for name in plan.calls}
@@ -74,18 +82,42 @@ class RunningNode:
         return self.record[f"/{self.plan.name}", kind, name]
 
     def create_publisher(self, output: Output) -> Any:
-        return self.node.create_publisher(output.kind, output.topic, ros.qos(reliable=output.is_reliable))
+        profile = ros.qos(latched=output.is_latched, reliable=output.is_reliable)
+        return self.node.create_publisher(output.kind, output.topic, profile)
 
     def start_timers(self) -> None:
         work = self.publish_for_ever if self.plan.life == "loops" else self.publish
         for output in self.plan.outputs:
-            if output.hertz:
-                self.node.create_timer(1 / output.hertz, functools.partial(work, output.topic))
+            self.repeat(output.hertz, work, output.topic)
+            if output.is_latched:
+                self.publish(output.topic)
         for name, hertz in self.plan.calls.items():
-            if hertz:
-                self.node.create_timer(1 / hertz, functools.partial(self.call, name))
+            self.repeat(hertz, self.call, name)
+        for name, hertz in self.plan.goals.items():
+            self.repeat(hertz, self.send_goal, name)
 
-    def answer(self, _: Trigger.Request, response: Trigger.Response) -> Trigger.Response:
+    def repeat(self, hertz: float, work: Callable[[str], None], name: str) -> None:
+        def tick() -> None:
+            nonlocal due
+            self.receipts.add_delay(time.monotonic() - due)
+            due = time.monotonic() + 1 / hertz
+            work(name)
+        if hertz:
+            due = time.monotonic() + 1 / hertz
+            self.node.create_timer(1 / hertz, tick)
+
+    def execute(self, name: str, goal: Any) -> Fibonacci.Result:
+        self.receipts.add(name, "goal")
+        time.sleep(self.plan.service_seconds)
+        goal.succeed()
+        return Fibonacci.Result()
+
+    def send_goal(self, name: str) -> None:
+        response = self.action_clients[name].send_goal_async(Fibonacci.Goal())
+        response.add_done_callback(lambda _: self.receipts.add(name, "acceptance"))
+
+    def answer(self, name: str, _: Trigger.Request, response: Trigger.Response) -> Trigger.Response:
+        self.receipts.add(name, "request")
         time.sleep(self.plan.service_seconds)
         return response
 
@@ -96,6 +128,7 @@ class RunningNode:
         with self.times("request", name).event():
             response = self.clients[name].call_async(Trigger.Request())
         response.add_done_callback(lambda _: self.times("response", name).end())
+        response.add_done_callback(lambda _: self.receipts.add(name, "response"))
 
     def output(self, topic: str) -> Output:
         return next(output for output in self.plan.outputs if output.topic == topic)
@@ -120,16 +153,20 @@ class RunningNode:
         if hasattr(message, "header") and output.stamp_age is not None:
             message.header.stamp = (self.node.get_clock().now() - Duration(seconds=output.stamp_age)).to_msg()
         with times.event():
-            self.publishers[topic].publish(message)
+            for _ in range(output.copies):
+                self.publishers[topic].publish(message)
 
     def publish_for_ever(self, topic: str) -> None:
         while True:
             self.publish(topic)
             time.sleep(1 / self.output(topic).hertz)
 
-    def take(self, topic: str, _: Any) -> None:
+    def take(self, topic: str, message: Any, info: dict[str, Any]) -> None:
         self.times("subscription", topic).end()
         end = next(end for end in self.plan.inputs if end.topic == topic)
+        self.receipts.add_message(topic, message, end.is_latched)
+        if not end.is_latched and end.depth > 1:
+            self.receipts.add_delay(time.time() - info["source_timestamp"] / 1e9)
         if end.seconds:
             time.sleep(end.seconds)
         if end.forwards_to:

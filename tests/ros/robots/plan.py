@@ -14,6 +14,8 @@ UNSEEN = "/image_rect"
 #: A topic between two nodes of the remote computer.
 REMOTE_ONLY = "/corrections"
 
+VIEWERS = {"rviz2", "plotjuggler"}
+
 #: For so many seconds each stream runs before it ends, or before a node is killed or stopped.
 STREAM_SECONDS = 1.4
 
@@ -38,6 +40,10 @@ class Output:
     child_limit: int = 1 << 30
     #: For tf: the stamp no longer changes.
     is_frozen: bool = False
+    #: It sends one message when its node starts, and keeps that for late joiners.
+    is_latched: bool = False
+    #: How often it sends each message.
+    copies: int = 1
 
 
 @dataclass
@@ -62,6 +68,9 @@ class Node:
     services: list[str] = field(default_factory=list)
     #: Services, each with the rate of the calls.
     calls: dict[str, float] = field(default_factory=dict)
+    actions: list[str] = field(default_factory=list)
+    #: Actions, each with the rate of the goals.
+    goals: dict[str, float] = field(default_factory=dict)
     #: Whether it makes a call only when the last one has its response.
     waits_for_responses: bool = False
     #: How long the callback of each service sleeps.
@@ -213,7 +222,7 @@ def add_mistakes(robot: Robot) -> None:
     """Those of visitors. `doctor` reports them, but the robot works."""
     robot.add("rqt_gui", Input("/odom", Twist, is_mistake=True), Output("/cmd_vel", Twist, is_reliable=False))
     if robot.link:
-        robot.nodes["plot"].inputs.append(Input("/scan", LaserScan, is_latched=True, is_mistake=True))
+        robot.nodes["plotjuggler"].inputs.append(Input("/scan", LaserScan, is_latched=True, is_mistake=True))
 
 
 def add_remote_computer(robot: Robot) -> None:
@@ -225,8 +234,8 @@ def add_remote_computer(robot: Robot) -> None:
         robot.add("scanner", Output("/scan_top", LaserScan, 10))
         robot.add("costmap", Input("/scan_top", LaserScan))
     robot.add("ntrip", Output(REMOTE_ONLY, PoseStamped, 5))
-    robot.add("plot", Input("/odom", PoseStamped))
-    for name in {"gps", "scanner", "ntrip", "plot", "rviz2"} & robot.nodes.keys():
+    robot.add("plotjuggler", Input("/odom", PoseStamped))
+    for name in {"gps", "scanner", "ntrip", "plotjuggler", "rviz2"} & robot.nodes.keys():
         robot.nodes[name].is_remote = True
     robot.working.append("/fix")
     robot.idle.append(REMOTE_ONLY)

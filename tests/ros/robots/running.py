@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import time
+from collections.abc import Mapping
 
 from cases.bridge import free_port
 from support import shoal, system
@@ -19,10 +20,11 @@ from .times import SECOND, Span
 
 
 class RunningRobot:
-    def __init__(self, t: Trial, seed: int, robot: Robot) -> None:
+    def __init__(self, t: Trial, seed: int, robot: Robot, variables: Mapping[str, str] | None = None) -> None:
         """Returns when the robot works, or has its fault. Robots with the same seed use the same folders."""
         self.t = t
         self.robot = robot
+        self.variables = variables or {}
         self.folder = os.path.join(t.shm, f"robot-{seed}")
         self.remote_folder = f"{self.folder}-remote"
         for folder in (self.folder, self.remote_folder):
@@ -42,7 +44,7 @@ class RunningRobot:
         self.send_signals()
 
     def fork(self, plan: Node, record: nodes.Record) -> Process:
-        variables = {"SHOAL_DIR": self.remote_folder if plan.is_remote else self.folder}
+        variables = {"SHOAL_DIR": self.remote_folder if plan.is_remote else self.folder, **self.variables}
         return self.t.fork(nodes.run, plan, record, variables, name=plan.name)
 
     def start_bridges(self) -> None:

@@ -18,7 +18,7 @@ pub const COMPLETE: &str = "SHOAL_COMPLETE";
 /// The main uses of each command.
 const EXAMPLES: [(&str, &[&str]); 15] = [
     ("ls", &["shoal ls", "shoal ls --node /mapper"]),
-    ("top", &["shoal top", "shoal top --nodes --once"]),
+    ("top", &["shoal top", "shoal top --nodes --once", "shoal top --prometheus shoal.prom"]),
     ("echo", &["shoal echo /scan --once", "shoal echo /odom --field pose.pose.position"]),
     ("graph", &["shoal graph --svg > robot.svg"]),
     ("why", &["shoal why /scan", "shoal why /scan mapper", "shoal why /tf"]),

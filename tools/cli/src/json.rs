@@ -7,6 +7,12 @@ use serde_json::{Value, json};
 use shoal_registry::{Detail, Kind, Qos, Release, SlotId};
 use std::collections::HashMap;
 
+/// Adds the present time to an object of a stream.
+pub fn with_time(mut object: Value) -> Value {
+    object["time_ns"] = (jiff::Timestamp::now().as_nanosecond() as i64).into();
+    object
+}
+
 /// The JSON for a domain without contexts.
 pub fn nobody(domain: &str) -> Value {
     json!({

@@ -18,6 +18,7 @@ pub struct Hop<'a> {
     pub in_queue: u64,
     /// From that take to the publish of the output.
     pub in_node: u64,
+    pub longest_in_node: u64,
     /// False: the output was not seen to come from the input's callback.
     pub is_in_callback: bool,
 }
@@ -31,7 +32,8 @@ impl Hop<'_> {
 /// Hops in the order of the data flow, from a publisher that has no input, or is remote.
 pub type Path<'a> = Vec<Hop<'a>>;
 
-/// For each input of a topic's busiest publisher, the slowest path that leads through it. The slowest comes first.
+/// For each input of a topic's busiest publisher, the slowest path that leads through it. The slowest of
+/// those that cause the topic's messages comes first.
 pub fn paths<'a>(host: &'a Host, senders: &[Endpoint<'a>]) -> Vec<Path<'a>> {
     busiest(senders).map(|output| Search { host, slowest: HashMap::new() }.paths_to(output)).unwrap_or_default()
 }
@@ -54,7 +56,9 @@ impl<'a> Search<'a> {
         }
         // If a timer publishes the output, the time until that timer fires does not count as latency.
         let delay = |hop: &Hop<'_>| if hop.is_in_callback { hop.total() } else { hop.in_queue };
-        paths.sort_by_key(|path| Reverse(path.iter().map(delay).fold(0, u64::saturating_add)));
+        // An input whose callback publishes the output comes before any input that the node only stores.
+        let is_cause = |path: &Path<'_>| path.last().is_some_and(|hop| hop.is_in_callback);
+        paths.sort_by_key(|path| Reverse((is_cause(path), path.iter().map(delay).fold(0, u64::saturating_add))));
         self.slowest.insert(&output.detail.name, Some(paths.first().cloned().unwrap_or_default()));
         paths
     }
@@ -81,14 +85,14 @@ fn hops_to<'a>(output: Endpoint<'a>) -> Vec<Hop<'a>> {
         is_of_process && !is_builtin(&end.detail.name) && end.detail.name != CLOCK && end.detail.type_name != TF_TYPE
     };
     let hop = |input: Endpoint<'a>| {
-        let Response { delay, is_in_callback } =
+        let Response { delay, longest, is_in_callback } =
             output.timing()?.response(output.timeline_id(), input.timeline_id())?;
         let is_of_node = |end: Endpoint<'_>| end.detail.node == output.detail.node;
         // A topic that the node also publishes is taken to be a heartbeat, unless its callback publishes the output.
         let is_heartbeat = input.domain.endpoints(Kind::Publisher, &input.detail.name).any(is_of_node);
         let is_active = is_of_node(input) && input.received().taken > 0 && !is_heartbeat;
         let in_queue = if is_in_callback || is_active { input.received().age? } else { return None };
-        Some(Hop { input, output, in_queue, in_node: delay, is_in_callback })
+        Some(Hop { input, output, in_queue, in_node: delay, longest_in_node: longest, is_in_callback })
     };
     output.domain.all(Kind::Subscription).filter(is_data).filter_map(hop).collect()
 }

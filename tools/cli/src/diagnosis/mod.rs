@@ -14,6 +14,7 @@ pub mod observe;
 pub mod role;
 pub mod space;
 pub mod stages;
+pub mod tf_lookup;
 pub mod tf_tree;
 pub mod timing;
 pub mod traffic;

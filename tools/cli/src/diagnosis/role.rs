@@ -14,7 +14,8 @@ pub enum Role {
 }
 
 /// The beginnings of the default node names.
-const TOOLS: [&str; 9] = [
+const TOOLS: [&str; 10] = [
+    "launch_ros_",
     "_ros2cli",
     "shoal_doctor",
     "_shoal_echo",

@@ -1,8 +1,9 @@
 //! Builds the tree of coordinate frames from the transforms that were seen on a namespace's `tf` and `tf_static`.
 
 use super::cause::clock::{BadStamp, MAX_CLOCK_OFFSET};
-use super::observe::{Domain, Endpoint, Pose, SimTime, Stamp, Transform, is_overdue};
+use super::observe::{Clock, Domain, Endpoint, Pose, SimTime, Stamp, Transform, is_overdue};
 use super::stages::LAG;
+use super::tf_lookup::{Link, Links};
 use crate::format::distinct;
 use shoal_registry::Kind;
 use std::collections::BTreeSet;
@@ -28,6 +29,12 @@ impl Edge<'_> {
     /// Whether the edge still competes with other sources of its frame.
     pub fn is_current(&self) -> bool {
         self.is_static || self.silence < MAX_CLOCK_OFFSET
+    }
+
+    /// How old the newest stamp is now, in ns. Simulated time may have stood still since it was sent.
+    fn age(&self) -> Option<i64> {
+        let stamp = self.stamp?;
+        Some(stamp.age.saturating_add_unsigned(if stamp.clock == Clock::Wall { self.silence } else { 0 }))
     }
 
     pub fn bad_stamp(&self) -> Option<BadStamp> {
@@ -113,6 +120,13 @@ impl<'a> Tree<'a> {
                 stamp: (!is_static).then_some(stamp),
             });
         }
+    }
+
+    /// For each frame, the transform that was sent last. That is the one which tf2 uses.
+    pub fn links(&self) -> Links<'_> {
+        let sources = self.edges.chunk_by(|a, b| a.child == b.child);
+        let newest = sources.filter_map(|edges| edges.iter().min_by_key(|edge| edge.silence));
+        newest.map(|edge| (edge.child.as_str(), Link { parent: &edge.parent, age: edge.age() })).collect()
     }
 
     pub fn silent_nodes(&self) -> Vec<String> {

@@ -1,230 +1,255 @@
-//! `doctor --write-expectations`: measures a healthy robot, and generates a file with limits that it meets.
+//! `doctor --write-expectations`: measures the wiring of a healthy robot, and the worst figures of all its windows.
 //!
-//! The file expects only what should run after every start of the robot. That excludes *watchers*: viewers such as
-//! RViz, and tools such as a recorder.
+//! The draft has only what was there all the time, and nothing of viewers and tools. All times are in ns.
 
-use super::check::MAX_PERIOD;
-use super::faults::faults;
-use super::file::Expectations;
-use super::meter::{Gaps, Meter, Reading, TopicReading, WINDOW};
-use crate::diagnosis::cause::node_state::is_inactive;
-use crate::diagnosis::names::{is_builtin, is_generated};
-use crate::diagnosis::observe::{Domain, Endpoint, Host};
-use crate::diagnosis::role::is_watcher;
-use crate::format::{latency, list, rate, span};
+use super::check::check;
+use super::draft_text::text;
+use super::file::{Id, Part};
+use super::meter::Meter;
+use super::reading::{Node, Reader, Sender};
+use super::syntax::parse;
+use super::window::{Flow, Headers, Series, Window, transforms};
+use crate::diagnosis::names::is_builtin;
+use crate::diagnosis::observe::TF_LISTENER;
+use crate::diagnosis::role::Role;
+use crate::format::list;
 use crate::place;
 use crate::problem::Problem;
-use shoal_registry::Kind;
 use shoal_rmw::action_names::is_of_action;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Margins for a busier computer: `min-rate` is this fraction of the lowest rate, and time limits are this multiple of
-/// the longest time, but at least `MIN_SECONDS`.
-const RATE_SHARE: f64 = 0.7;
-const TIME_FACTOR: f64 = 3.0;
-const MIN_SECONDS: f64 = 0.5;
+/// A reader that takes less than this share of the messages in some window gets its own rate.
+const FULL_SHARE: f64 = 0.9;
 
-const ON_DEMAND: &str = "Delete the nodes that run on demand, and keep only the max-age of such topics.";
-const INACTIVE: &str = "it is not active";
-const GENERATED: &str = "its name looks as if each start changes it";
-
-/// The worst figures of a topic. Times are in ns.
-struct Worst {
-    rate: f64,
-    gap: u64,
-    age: Option<u64>,
-    /// The rate that is left without the slowest publisher, at the last reading.
-    rate_without_one: f64,
-    transforms: Gaps,
-}
-
-impl Worst {
-    fn new() -> Worst {
-        Worst { rate: f64::INFINITY, gap: 0, age: None, rate_without_one: 0.0, transforms: Gaps::new() }
-    }
-
-    /// Adds a reading. A transform that appears for the first time counts as missing for all `elapsed` ns so far.
-    fn add(&mut self, topic: &TopicReading, elapsed: u64) {
-        self.rate = self.rate.min(topic.flow.best_rate);
-        self.gap = self.gap.max(topic.flow.gap).max(topic.flow.silence);
-        self.age = self.age.max(topic.age.as_ref().map(|(_, age)| *age));
-        self.rate_without_one = topic.flow.slowest.map_or(0.0, |slowest| topic.flow.rate - slowest);
-        for (name, gap) in &topic.transforms {
-            let worst = self.transforms.entry(name.clone()).or_insert(elapsed);
-            *worst = (*gap).max(*worst);
-        }
-    }
-}
-
-/// What runs in a domain at one moment.
 #[derive(Default)]
-struct Inventory {
-    nodes: BTreeSet<String>,
-    /// The other nodes of the robot, each with the reason why the file does not expect it.
-    left_out: BTreeMap<String, &'static str>,
-    /// The topics that the nodes of this computer get from a node.
-    topics: BTreeSet<String>,
-    /// The topics that might be absent after a restart, each with the reason.
-    left_out_topics: BTreeMap<String, &'static str>,
+pub struct Draft {
+    pub nodes: BTreeMap<String, NodeDraft>,
+    /// The nodes that did not run all the time.
+    pub passing: BTreeSet<String>,
+    pub interfaces: BTreeMap<Id, InterfaceDraft>,
 }
 
-impl Inventory {
-    fn of(place: &place::Options) -> Result<Inventory, Problem> {
-        // Fails with the reason if the domain cannot be read.
-        place.observe()?;
-        let host = Host::measure(&place.location()?, Duration::ZERO);
-        Ok(host.preferred_domain(place.domain()).map(Inventory::of_domain).unwrap_or_default())
-    }
-
-    fn of_domain(domain: &Domain) -> Inventory {
-        let mut inventory = Inventory::default();
-        for node in domain.all(Kind::Node).filter(|node| !is_watcher(*node) && !node.detail.name.starts_with('_')) {
-            let name = node.detail.full_name();
-            if node.is_remote() {
-                inventory.left_out.insert(name, "it is remote");
-            } else if is_generated(&name, node.pid()) {
-                inventory.left_out.insert(name, GENERATED);
-            } else if is_inactive(domain, &name) {
-                inventory.left_out.insert(name, INACTIVE);
-            } else {
-                inventory.nodes.insert(name);
-            }
-        }
-        for publisher in domain.all(Kind::Publisher).filter(|end| !is_watcher(*end)) {
-            inventory.add_topic(publisher);
-        }
-        inventory.left_out_topics.retain(|name, _| !inventory.topics.contains(name));
-        inventory
-    }
-
-    /// Adds a publisher's topic if a node of this computer reads it.
-    fn add_topic(&mut self, publisher: Endpoint<'_>) {
-        let name = publisher.detail.name.clone();
-        let subscriptions = publisher.domain.endpoints(Kind::Subscription, &name);
-        let (others, readers): (Vec<_>, Vec<_>) = subscriptions.partition(|end| is_watcher(*end) || end.is_remote());
-        if readers.is_empty() || is_builtin(&name) || is_of_action(&name) {
-            return;
-        }
-        // With intra-process communication, rclcpp uses the middleware only while it sees a subscription elsewhere. If
-        // that is just a watcher's or a remote one, the topic may look silent without it. Passive subscriptions do not
-        // count, because they are hidden from the graph.
-        let may_be_intra_process = others.iter().any(|other| !other.detail.is_passive())
-            && readers.iter().all(|reader| reader.detail.ctx_id == publisher.detail.ctx_id);
-        if may_be_intra_process {
-            self.left_out_topics.insert(name, "it may pass the middleware only while a viewer or recorder runs");
-        } else if publisher.has_generated_name() && name.starts_with(&publisher.node()) {
-            self.left_out_topics.insert(name, GENERATED);
-        } else {
-            self.topics.insert(name);
-        }
-    }
+#[derive(Default)]
+pub struct NodeDraft {
+    pub count: usize,
+    pub was_inactive: bool,
+    pub is_remote: bool,
 }
 
-/// What runs at the start and at the end of a measurement, and what was there all the time.
-struct Measurement {
-    first: Inventory,
-    last: Inventory,
-    nodes: BTreeSet<String>,
-    worst: BTreeMap<String, Worst>,
+pub struct InterfaceDraft {
+    pub senders: BTreeMap<String, (usize, Sent)>,
+    pub readers: BTreeMap<String, Taken>,
+    /// All senders of the robot together, also those without a name.
+    pub sent: Sent,
+    /// The longest gap of each transform.
+    pub transforms: BTreeMap<String, u64>,
+    /// Whether its messages should pass the middleware without a viewer, too.
+    pub is_needed: bool,
+}
+
+pub struct Sent {
+    pub lowest_rate: f64,
+    pub highest_rate: f64,
+    pub gap: u64,
+    pub frames: BTreeSet<String>,
+    pub has_zero_stamp: bool,
+    pub stamp_offset: Option<u64>,
+    pub is_latched: bool,
+}
+
+pub struct Taken {
+    pub count: usize,
+    pub lowest_rate: f64,
+    pub skips: bool,
+    pub age: Option<u64>,
+    pub gets_latched: bool,
 }
 
 /// Watches the robot in the domain that `place` selects for this long, and returns the text of the file.
 pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
-    let (measurement, mut meter) = measure(place, time)?;
-    let text = render(measurement, time.as_nanos() as u64);
-    validate(place, &mut meter, &text)?;
+    // Fails with the reason if the domain cannot be read.
+    place.observe()?;
+    let is_wanted = |(part, name): &Id| *part != Part::Topic || !(is_builtin(name) || is_of_action(name));
+    let mut meter = Meter::new(place, is_wanted)?;
+    let mut window = meter.next_window()?;
+    let (start, mut draft) = (window.start(), Draft::of(window));
+    while window.end() - start < time.as_nanos() as u64 {
+        window = meter.next_window()?;
+        draft.add(Draft::of(window), window.end() - start);
+    }
+    if draft.nodes.is_empty() {
+        return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
+    }
+    draft.warn();
+    let text = text(&draft, window.end() - start);
+    for fault in check(&parse(&text).map_err(Problem::Usage)?, window).violations.values() {
+        log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
+    }
     Ok(text)
 }
 
-fn measure(place: &place::Options, time: Duration) -> Result<(Measurement, Meter), Problem> {
-    let first = Inventory::of(place)?;
-    let mut nodes = first.nodes.clone();
-    let mut worst = BTreeMap::from_iter(first.topics.iter().map(|name| (name.clone(), Worst::new())));
-    let mut meter = Meter::new(place, first.topics.iter().map(|name| (name.clone(), WINDOW)))?;
-    let start = Instant::now();
-    while start.elapsed() < time {
-        let Reading { nodes: running, topics, .. } = meter.read(place)?;
-        nodes.retain(|node| running.contains(node));
-        worst.retain(|name, _| topics.contains_key(name));
-        for (name, worst) in &mut worst {
-            worst.add(&topics[name], meter.elapsed());
+/// The name under which the file lists a node.
+fn listed_name(node: &Node) -> Option<&String> {
+    node.lasting_name.as_ref().filter(|_| node.role == Role::Node)
+}
+
+/// The endpoints that have lasted for the whole window, by the names under which the file lists their nodes.
+fn by_node<'a, 'b, T>(all: &'b [Series<'a, T>]) -> BTreeMap<String, Vec<&'b Series<'a, T>>> {
+    let mut groups: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    for series in all.iter().filter(|series| series.is_lasting) {
+        if let Some(name) = listed_name(series.node()) {
+            groups.entry(name.clone()).or_default().push(series);
         }
-        meter.wait(MAX_PERIOD);
     }
-    let last = Inventory::of(place)?;
-    nodes.retain(|node| last.nodes.contains(node));
-    if nodes.is_empty() {
-        return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
-    }
-    Ok((Measurement { first, last, nodes, worst }, meter))
+    groups
 }
 
-/// The text of the file for a measurement of `time` ns. What the file does not expect is listed in comments.
-fn render(Measurement { first, last, nodes, mut worst }: Measurement, time: u64) -> String {
-    let mut text = format!("# Measured for {}. {ON_DEMAND}\nnodes = [\n", span(time));
-    text.extend(nodes.iter().map(|node| format!("    {node:?},\n")));
-    let changing = Vec::from_iter(first.nodes.union(&last.nodes).filter(|node| !nodes.contains(*node)).cloned());
-    text.extend(changing.iter().map(|node| format!("    # {node:?},\n")));
-    text.extend(last.left_out.iter().map(|(node, reason)| format!("    # {node:?},  # {reason}\n")));
-    text += "]\n";
-    if !changing.is_empty() {
-        log::warn!(
-            "{} did not run all the time, and the file lacks their topics; repeat this when the robot is up",
-            list(&changing)
-        );
-    }
-    let inactive = last.left_out.iter().filter(|(_, reason)| **reason == INACTIVE);
-    let inactive = Vec::from_iter(inactive.map(|(node, _)| node.clone()));
-    if !inactive.is_empty() {
-        log::warn!("the file leaves out the lifecycle nodes that are not active: {}", list(&inactive));
-    }
-    // Only steady topics get limits: no gap may exceed a third of the measurement.
-    worst.retain(|_, worst| worst.gap <= time / 3);
-    text.extend(worst.iter().map(|(name, worst)| table(name, worst, time / 3)));
-    let others = Vec::from_iter(first.topics.union(&last.topics).filter(|name| !worst.contains_key(*name)));
-    if !others.is_empty() {
-        text += "\n# These topics had no steady stream of messages through the middleware:\n";
-        text.extend(others.iter().map(|name| format!("# [topics.{name:?}]\n")));
-    }
-    for (name, reason) in &last.left_out_topics {
-        text += &format!("\n# [topics.{name:?}]  # {reason}\n");
-    }
-    text
+/// Keeps the entries that `other` has too, and combines each pair.
+fn intersect<K: Ord, T>(map: &mut BTreeMap<K, T>, mut other: BTreeMap<K, T>, combine: impl Fn(&mut T, T)) {
+    map.retain(|key, value| other.remove(key).map(|other| combine(value, other)).is_some());
 }
 
-/// Parses the generated file, and warns of each fault for which the robot would fail the check now.
-fn validate(place: &place::Options, meter: &mut Meter, text: &str) -> Result<(), Problem> {
-    let reading = meter.read(place)?;
-    let expectations = Expectations::parse(text).map_err(Problem::Usage)?;
-    for fault in faults(&expectations, &meter.measure_host(), &reading).values() {
-        log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
+impl Draft {
+    fn of(window: Window<'_>) -> Draft {
+        let mut draft = Draft::default();
+        for (node, was_inactive) in window.nodes() {
+            // A tf2 listener is a part of the node that has created it.
+            if let Some(name) = listed_name(node).filter(|name| !name.contains(TF_LISTENER)) {
+                let entry = draft.nodes.entry(name.clone()).or_default();
+                entry.count += 1;
+                entry.was_inactive |= was_inactive;
+                entry.is_remote |= node.is_remote;
+            }
+        }
+        let interfaces = window.interfaces().filter_map(|id| Some((id.clone(), InterfaceDraft::of(window, id)?)));
+        draft.interfaces = interfaces.collect();
+        draft
     }
-    Ok(())
+
+    /// Adds the draft of a window that ends `elapsed` after the start of the first.
+    fn add(&mut self, other: Draft, elapsed: u64) {
+        let (known, new) = (BTreeSet::from_iter(self.nodes.keys()), BTreeSet::from_iter(other.nodes.keys()));
+        self.passing.extend(known.symmetric_difference(&new).map(|name| (*name).clone()));
+        intersect(&mut self.nodes, other.nodes, |node, other| {
+            node.count = node.count.min(other.count);
+            node.was_inactive |= other.was_inactive;
+        });
+        intersect(&mut self.interfaces, other.interfaces, |interface, other| interface.add(other, elapsed));
+    }
+
+    fn warn(&self) {
+        if !self.passing.is_empty() {
+            let nodes = list(&Vec::from_iter(self.passing.iter().cloned()));
+            log::warn!(
+                "{nodes} did not run all the time, and the file lacks their topics; repeat this when the robot is up"
+            );
+        }
+        let inactive =
+            Vec::from_iter(self.nodes.iter().filter(|(_, it)| it.was_inactive).map(|(name, _)| name.clone()));
+        if !inactive.is_empty() {
+            log::warn!("the file allows these lifecycle nodes to be not active: {}", list(&inactive));
+        }
+    }
 }
 
-/// The TOML table for one topic. A transform with a gap over `steady` ns is not periodic, and gets no limit. Neither
-/// does an age over `steady`, which may grow without bound, as for a subscription that is read only on demand.
-fn table(name: &str, worst: &Worst, steady: u64) -> String {
-    let limit = |ns: u64| {
-        // Add the margin, and round up to a tenth of a second (1e8 ns).
-        let tenths = (ns as f64 / 1e8 * TIME_FACTOR).ceil();
-        let seconds = (tenths / 10.0).max(MIN_SECONDS);
-        format!("{seconds}  # measured: {}\n", latency(ns))
+impl InterfaceDraft {
+    /// `None`: the robot does not use the interface. A service needs a client, which may be that of a viewer.
+    fn of(window: Window<'_>, id: &Id) -> Option<InterfaceDraft> {
+        let (all_senders, all_readers) = (window.senders(id), window.readers(id));
+        let (senders, readers) = (by_node(&all_senders), by_node(&all_readers));
+        let is_used = match id.0 {
+            Part::Topic => !senders.is_empty() || !readers.is_empty(),
+            _ => !readers.is_empty() && !all_senders.is_empty(),
+        };
+        if !is_used {
+            return None;
+        }
+        let own = Vec::from_iter(all_senders.iter().filter(|sender| sender.node().role == Role::Node));
+        let flow = Flow::of(window, &own);
+        Some(InterfaceDraft {
+            senders: senders.into_iter().map(|(node, all)| (node, (all.len(), Sent::of(window, &all)))).collect(),
+            readers: readers.into_iter().map(|(node, all)| (node, Taken::of(window, &all, &own, &flow))).collect(),
+            sent: Sent::of(window, &own),
+            transforms: transforms(&own).into_iter().map(|(name, seen)| (name.to_owned(), seen.gap)).collect(),
+            is_needed: is_needed(&own, &all_readers),
+        })
+    }
+
+    fn add(&mut self, other: InterfaceDraft, elapsed: u64) {
+        intersect(&mut self.senders, other.senders, |(count, sent), (other_count, other)| {
+            *count = other_count.min(*count);
+            sent.add(other);
+        });
+        intersect(&mut self.readers, other.readers, Taken::add);
+        self.sent.add(other.sent);
+        for (name, gap) in other.transforms {
+            // A transform that appears only now has been missing since the start.
+            let longest = self.transforms.entry(name).or_insert(elapsed);
+            *longest = gap.max(*longest);
+        }
+        self.is_needed &= other.is_needed;
+    }
+}
+
+/// Many publishers send only while they have a subscriber, so a node or a recorder has to read the messages. And with
+/// intra-process communication, rclcpp uses the middleware only while it sees a subscription in another process.
+fn is_needed(senders: &[&Series<'_, Sender>], readers: &[Series<'_, Reader>]) -> bool {
+    let is_inside = |reader: &Series<'_, Reader>| {
+        !reader.node().is_remote && senders.iter().any(|sender| sender.end.context == reader.end.context)
     };
-    let mut text = format!("\n[topics.{name:?}]\n");
-    if worst.rate.is_finite() {
-        text += &format!("min-rate = {}  # measured: {}\n", rate(worst.rate * RATE_SHARE), rate(worst.rate));
+    let is_outside = |reader: &&Series<'_, Reader>| !is_inside(reader) && !reader.last().is_passive;
+    let (viewers, others): (Vec<_>, Vec<_>) = readers.iter().partition(|reader| reader.node().role == Role::Viewer);
+    let depends_on_viewer = !others.iter().any(is_outside) && viewers.iter().any(is_outside);
+    !senders.is_empty() && !others.is_empty() && !depends_on_viewer
+}
+
+impl Sent {
+    fn of(window: Window<'_>, senders: &[&Series<'_, Sender>]) -> Sent {
+        let (flow, headers) = (Flow::of(window, senders), Headers::of(senders));
+        Sent {
+            lowest_rate: if flow.count > 0 { flow.rate_until_newest } else { f64::INFINITY },
+            highest_rate: flow.rate,
+            gap: if flow.has_sent { flow.longest_gap() } else { u64::MAX },
+            frames: headers.frames.into_iter().take(2).map(str::to_owned).collect(),
+            has_zero_stamp: headers.has_zero_stamp,
+            stamp_offset: headers.offset.map(i64::unsigned_abs),
+            is_latched: senders.iter().any(|sender| sender.end.is_latched && sender.last().sends.count > 0),
+        }
     }
-    text += &format!("max-gap = {}", limit(worst.gap));
-    text.extend(worst.age.filter(|age| *age <= steady).map(|age| format!("max-age = {}", limit(age))));
-    let transforms = Vec::from_iter(worst.transforms.iter().filter(|(_, gap)| **gap <= steady));
-    if !transforms.is_empty() && !name.ends_with("/tf_static") {
-        text += &format!("\n[topics.{name:?}.transforms]  # the longest gap of each\n");
-        text.extend(transforms.iter().map(|(transform, gap)| format!("{transform:?} = {}", limit(**gap))));
-    } else if worst.rate_without_one >= worst.rate * RATE_SHARE {
-        log::warn!("{name} has several publishers, and its limits would also hold without one of them");
-        text += "# These limits would also hold without one of the publishers.\n";
+
+    fn add(&mut self, other: Sent) {
+        self.lowest_rate = self.lowest_rate.min(other.lowest_rate);
+        self.highest_rate = self.highest_rate.max(other.highest_rate);
+        self.gap = self.gap.max(other.gap);
+        // Two frames are enough to show that the frame varies.
+        if self.frames.len() < 2 {
+            self.frames.extend(other.frames);
+        }
+        self.has_zero_stamp |= other.has_zero_stamp;
+        self.stamp_offset = self.stamp_offset.max(other.stamp_offset);
+        self.is_latched &= other.is_latched;
     }
-    text
+}
+
+impl Taken {
+    fn of(window: Window<'_>, readers: &[&Series<'_, Reader>], senders: &[&Series<'_, Sender>], flow: &Flow) -> Taken {
+        // The check does not judge the counters of a remote reader.
+        let local = || readers.iter().filter(|reader| !reader.node().is_remote);
+        let taken = local().map(|reader| reader.taken()).min().unwrap_or(flow.count);
+        Taken {
+            count: readers.len(),
+            lowest_rate: taken as f64 / window.seconds(),
+            skips: ((taken + senders.len() as u64) as f64) < FULL_SHARE * flow.count as f64,
+            age: local().filter_map(|reader| reader.age(senders)).max(),
+            gets_latched: local().all(|reader| reader.end.is_latched),
+        }
+    }
+
+    fn add(&mut self, other: Taken) {
+        self.count = self.count.min(other.count);
+        self.lowest_rate = self.lowest_rate.min(other.lowest_rate);
+        self.skips |= other.skips;
+        self.age = self.age.max(other.age);
+    }
 }

@@ -1,188 +1,132 @@
-//! Parses and validates the TOML file of `doctor --expect`.
+//! The content of the file of `doctor --expect`: the robot's nodes, and its *interfaces*, which are its topics, services
+//! and actions. An interface has *senders* (publishers or clients) and *readers* (subscribers or servers).
 //!
 //! ```toml
-//! nodes = ["/lidar", "/mapper"]
+//! nodes = ["/lidar", "/mapper", { name = "/worker_*", count = 2 }]
 //!
 //! [topics."/scan"]
-//! min-rate = 8   # messages per second
-//! max-gap = 0.5  # seconds, or a text with a unit: "500ms"
-//! max-age = 0.2
+//! publishers = ["/lidar"]
+//! subscribers = [{ name = "/mapper", min-rate = 2 }]
+//! min-rate = 8
 //!
-//! [topics."/tf".transforms]
-//! "map -> odom" = 0.5  # the longest gap
+//! [services]
+//! "/save_map" = { servers = ["/mapper"] }
 //! ```
 
 use crate::problem::Problem;
-use crate::seconds::seconds;
-use serde::de::Error as _;
-use serde::de::value::StrDeserializer;
-use serde::{Deserialize, Deserializer};
-use shoal_rmw::tools::{read_text, toml_error, toml_name};
-use std::collections::{BTreeMap, BTreeSet};
+use shoal_rmw::tools::read_text;
+use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Part {
+    Node,
+    Topic,
+    Service,
+    Action,
+}
+
+impl Part {
+    pub fn word(self) -> &'static str {
+        match self {
+            Part::Node => "node",
+            Part::Topic => "topic",
+            Part::Service => "service",
+            Part::Action => "action",
+        }
+    }
+
+    pub fn sender(self) -> &'static str {
+        if self == Part::Topic { "publisher" } else { "client" }
+    }
+
+    pub fn reader(self) -> &'static str {
+        if self == Part::Topic { "subscriber" } else { "server" }
+    }
+}
+
+/// The kind and the full name of an interface or a node.
+pub type Id = (Part, String);
+
+#[derive(Debug, Default, PartialEq)]
 pub struct Expectations {
-    /// The full names of the nodes that have to run.
-    pub nodes: BTreeSet<String>,
-    /// The topics that need a publisher, by their full names.
-    pub topics: BTreeMap<String, Limits>,
+    pub nodes: Entries,
+    pub interfaces: BTreeMap<Id, Interface>,
 }
 
-#[derive(Clone, Debug, Deserialize, PartialEq)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[derive(Debug, Default, PartialEq)]
+pub struct Interface {
+    /// `None`: the file does not name them, and a topic then needs any publisher.
+    pub senders: Option<Entries>,
+    pub readers: Entries,
+    /// For all senders together.
+    pub limits: Limits,
+    /// The longest gap of each transform, by its [name](transform_name). A static transform has none.
+    pub transforms: BTreeMap<String, Option<u64>>,
+}
+
+/// Times are in ns.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Limits {
-    #[serde(default, alias = "min_rate", deserialize_with = "rate")]
     pub min_rate: Option<f64>,
-    #[serde(default, alias = "max_gap", deserialize_with = "duration")]
-    pub max_gap: Option<Duration>,
-    #[serde(default, alias = "max_age", deserialize_with = "duration")]
-    pub max_age: Option<Duration>,
-    /// The longest gap of each transform, by its [name](parse_transform_name).
-    #[serde(default, deserialize_with = "transform_gaps")]
-    pub transforms: BTreeMap<String, Duration>,
+    pub max_rate: Option<f64>,
+    pub max_gap: Option<u64>,
+    pub max_age: Option<u64>,
+    pub max_stamp_offset: Option<u64>,
+    pub frame: Option<String>,
+    pub is_latched: bool,
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RawFile {
-    #[serde(default)]
-    nodes: Vec<Name>,
-    #[serde(default)]
-    topics: BTreeMap<String, Limits>,
+impl Limits {
+    /// Whether they cannot hold without a message.
+    pub fn needs_messages(&self) -> bool {
+        self.min_rate.is_some() || self.max_gap.is_some() || self.is_latched
+    }
 }
 
-#[derive(Deserialize)]
-struct Name(#[serde(deserialize_with = "toml_name")] String);
+/// A node in a list.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Entry {
+    /// How often the node runs, or how many such endpoints it has.
+    pub count: usize,
+    pub must_be_active: bool,
+    pub limits: Limits,
+}
+
+/// By the full names of the nodes. A name that ends in `*` stands for all other names with that beginning.
+#[derive(Debug, Default, PartialEq)]
+pub struct Entries(pub BTreeMap<String, Entry>);
+
+impl Entries {
+    /// The entry for a node, and its name in the list.
+    pub fn find(&self, node: &str) -> Option<(&String, &Entry)> {
+        let is_like = |name: &str| name.strip_suffix('*').is_some_and(|start| node.starts_with(start));
+        let longest_pattern = || self.0.iter().filter(|(name, _)| is_like(name)).max_by_key(|(name, _)| name.len());
+        self.0.get_key_value(node).or_else(longest_pattern)
+    }
+
+    pub fn has(&self, node: &str) -> bool {
+        self.find(node).is_some()
+    }
+
+    /// Whether `name` is the entry for this node.
+    pub fn is_entry_of(&self, name: &str, node: &str) -> bool {
+        self.find(node).is_some_and(|(found, _)| found == name)
+    }
+}
 
 impl Expectations {
     pub fn read(path: &Path) -> Result<Expectations, Problem> {
         let text = read_text(path).map_err(|source| Problem::Read { path: path.to_owned(), source })?;
-        Self::parse(&text).map_err(|error| Problem::Usage(format!("{}: {error}", path.display())))
+        super::syntax::parse(&text).map_err(|error| Problem::Usage(format!("{}: {error}", path.display())))
     }
 
-    pub fn parse(text: &str) -> Result<Expectations, String> {
-        let raw: RawFile = toml::from_str(text).map_err(|error| toml_error(text, &error))?;
-        let mut topics = BTreeMap::new();
-        for (name, limits) in raw.topics {
-            let name = toml_name(StrDeserializer::<serde::de::value::Error>::new(&name)).map_err(|e| e.to_string())?;
-            if name.ends_with("/tf_static") && !limits.transforms.is_empty() {
-                return Err(format!("the transforms of {name} are sent only once, so they have no gaps; remove them"));
-            }
-            if topics.insert(name.clone(), limits).is_some() {
-                return Err(format!("the topic {name} has two tables; keep one"));
-            }
-        }
-        if raw.nodes.is_empty() && topics.is_empty() {
-            return Err("it names no node and no topic; `shoal doctor --write-expectations` prints a first file".into());
-        }
-        Ok(Expectations { nodes: raw.nodes.into_iter().map(|name| name.0).collect(), topics })
+    /// The nodes and the interfaces.
+    pub fn ids(&self) -> impl Iterator<Item = Id> {
+        self.nodes.0.keys().map(|name| (Part::Node, name.clone())).chain(self.interfaces.keys().cloned())
     }
 }
-
-fn rate<'de, D: Deserializer<'de>>(from: D) -> Result<Option<f64>, D::Error> {
-    let given = f64::deserialize(from).map_err(|_| D::Error::custom("give a number without quotes or a unit"))?;
-    if !(1e-6..=1e9).contains(&given) {
-        return Err(D::Error::custom(format!("min-rate = {given}: give messages per second, more than 0")));
-    }
-    Ok(Some(given))
-}
-
-fn duration<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
-    time(toml::Value::deserialize(from)?).map(Some).map_err(D::Error::custom)
-}
-
-fn time(value: toml::Value) -> Result<Duration, String> {
-    match value {
-        toml::Value::String(text) => seconds(&text),
-        toml::Value::Integer(number) => seconds(&number.to_string()),
-        toml::Value::Float(number) => seconds(&number.to_string()),
-        other => Err(format!("a {} is no time; give seconds", other.type_str())),
-    }
-}
-
-fn transform_gaps<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, Duration>, D::Error> {
-    let Ok(table) = toml::Table::deserialize(from) else {
-        return Err(D::Error::custom("give each transform with its longest gap: { \"map -> odom\" = 0.5 }"));
-    };
-    let mut gaps = BTreeMap::new();
-    for (key, value) in table {
-        let name = parse_transform_name(&key).map_err(D::Error::custom)?;
-        let gap = time(value).map_err(|problem| D::Error::custom(format!("{name}: {problem}")))?;
-        if gaps.insert(name.clone(), gap).is_some() {
-            return Err(D::Error::custom(format!("the transform {name} is listed twice; keep one")));
-        }
-    }
-    Ok(gaps)
-}
-
-const ARROW: &str = "->";
 
 pub fn transform_name(parent: &str, child: &str) -> String {
-    format!("{parent} {ARROW} {child}")
-}
-
-/// The name of a transform, however it is typed: `map -> odom`. tf2 ignores a slash before a frame.
-pub fn parse_transform_name(text: &str) -> Result<String, String> {
-    // An arrow between spaces takes precedence, because the name of a frame may contain an arrow too.
-    let arrow = [" -> ", " → ", ARROW].into_iter().find(|arrow| text.contains(arrow)).unwrap_or("→");
-    let frames = text.split(arrow).map(str::trim).map(|frame| frame.trim_prefix('/'));
-    match Vec::from_iter(frames)[..] {
-        [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(transform_name(parent, child)),
-        _ => Err(format!("{text:?} is not the name of a transform; give its parent and its child: \"map -> odom\"")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_file_means_the_same_however_it_is_typed() {
-        let plain = Expectations::parse("nodes = ['/a/b']\n[topics.'/scan']\nmin-rate = 8.0\nmax-gap = 0.5");
-        let other = "\u{feff}nodes = ['a/b', '/a/b',]\r\n[topics.scan]\r\nmin_rate = 8\r\nmax_gap = '500ms' # é\r\n";
-        assert!(plain.is_ok() && Expectations::parse(other) == plain, "{plain:?}");
-        let plain = Expectations::parse("[topics.'/tf'.transforms]\n'map -> odom' = 0.5");
-        for key in ["map->odom", "/map -> /odom", " map\u{a0}→ odom"] {
-            let other = format!("[topics.tf]\ntransforms = {{ '{key}' = '500ms' }}");
-            assert!(plain.is_ok() && Expectations::parse(&other) == plain, "{key}: {plain:?}");
-        }
-    }
-
-    #[test]
-    fn the_name_of_a_frame_may_contain_an_arrow() {
-        let name = transform_name("base->arm", "tool→tip");
-        assert_eq!(parse_transform_name(&name), Ok(name));
-    }
-
-    #[test]
-    fn a_wrong_file_is_refused_with_the_cause() {
-        for (text, words) in [
-            ("# nothing", "names no node"),
-            ("nodes = ['/a ']", "\"/a \" is not the name"),
-            ("nodes = '/a'", "line 1"),
-            ("[topics.'/camera/*']", "is not the name"),
-            ("[topics.scan]\n[topics.'/scan']", "two tables"),
-            ("[topics.scan]\nrate = 5", "min-rate"),
-            ("[topics.scan]\nnodes = ['/a']", "line 2"),
-            ("[topics.scan]\nmin-rate = nan", "more than 0"),
-            ("[topics.scan]\nmin-rate = '7 Hz'", "without quotes"),
-            ("[topics.scan]\nmin-rate\u{a0}= 7", "U+00A0"),
-            ("n\0o\0d\0e\0s\0", "U+0000"),
-            ("nodes = [\u{201c}/a\u{201d}]", "U+201C"),
-            ("[topics.scan]\nmax-gap = 0", "line 2"),
-            ("[topics.scan]\nmax-gap = 0,5", "line 2"),
-            ("[topics.tf.transforms]\nodom = 1", "its parent and its child"),
-            ("[topics.tf.transforms]\n'map -> odom -> base' = 1", "its parent and its child"),
-            ("[topics.tf.transforms]\n'map -> odom' = 1\n'map->odom' = 2", "listed twice"),
-            ("[topics.tf.transforms.'map -> odom']\nmax-gap = 1", "map -> odom: a table is no time"),
-            ("[topics.tf]\ntransforms = ['map -> odom']", "with its longest gap"),
-            ("[topics.tf_static.transforms]\n'base -> laser' = 1", "sent only once"),
-            ("[topics.scan]\nmax-age = true", "is no time"),
-        ] {
-            let error = Expectations::parse(text).expect_err(text);
-            assert!(error.contains(words), "{text}: {error}");
-        }
-    }
+    format!("{parent} -> {child}")
 }

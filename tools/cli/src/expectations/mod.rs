@@ -1,12 +1,18 @@
 //! What the user expects of a robot, and whether that holds. No tool can guess that a silent lidar is a fault.
 //!
-//! Start at `file`, the TOML format. `meter` measures the domain repeatedly without joining it, and `check` and
-//! `faults` compare the readings with the file. `draft` writes a first file from a healthy robot.
+//! Start at `file`, which has the robot's wiring and its limits. `meter` measures the domain without joining it, and
+//! keeps each measurement as a `reading`. The readings of the last seconds are a `window`. `check` is a pure function of
+//! the file and a window, and `draft` writes a first file from the windows of a healthy robot.
 
 pub mod check;
 pub mod draft;
-pub mod faults;
+mod draft_text;
 pub mod file;
 pub mod meter;
+mod reading;
 pub mod reports;
-mod stream;
+mod sends;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod window;

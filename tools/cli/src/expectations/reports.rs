@@ -1,9 +1,9 @@
 //! Passes the result of a check on to the robot: to `/diagnostics`, and to a black box. Only for this does `doctor`
 //! join the domain.
 
-use super::check::{Part, Violations};
+use super::check::{Figures, Report};
 use super::file::Expectations;
-use super::meter::OWN_NODE;
+use super::reading::OWN_NODE;
 use crate::diagnosis::observe::Host;
 use crate::format::owner_name;
 use crate::place;
@@ -50,10 +50,13 @@ impl DoctorNode {
         Ok(DoctorNode(Node::new(&context, OWN_NODE, "/")?))
     }
 
-    pub fn diagnostics(&self) -> Result<Diagnostics, Problem> {
+    /// Without a `hardware_id`, the statuses have the host name.
+    pub fn diagnostics(&self, hardware_id: Option<String>) -> Result<Diagnostics, Problem> {
+        let host_name = nix::unistd::gethostname().map_err(std::io::Error::from)?;
+        let hardware_id = hardware_id.unwrap_or_else(|| host_name.to_string_lossy().into_owned());
         let model = parse_definition(TYPE, DEFINITION).expect("the definition is valid");
         let ty = TypeInfo { name: TYPE.into(), hash: model.hash(), fixed_size: None, loanable_size: None };
-        Ok(Diagnostics(Publisher::new(&self.0, "/diagnostics", ty, Qos::DEFAULT)?))
+        Ok(Diagnostics { publisher: Publisher::new(&self.0, "/diagnostics", ty, Qos::DEFAULT)?, hardware_id })
     }
 
     /// Calls the service `snapshot` of the recorder with this full name, and waits for its answer.
@@ -85,34 +88,48 @@ impl Drop for DoctorNode {
     }
 }
 
-pub struct Diagnostics(Arc<Publisher>);
+pub struct Diagnostics {
+    publisher: Arc<Publisher>,
+    hardware_id: String,
+}
 
 impl Diagnostics {
-    /// Publishes a status for each expected node and topic.
-    pub fn publish(&self, expectations: &Expectations, violations: &Violations) -> Result<(), Problem> {
-        let nodes = expectations.nodes.iter().map(|name| ("node", name));
-        let subjects = Vec::from_iter(nodes.chain(expectations.topics.keys().map(|name| ("topic", name))));
+    /// Publishes a status for each node and interface in the file.
+    pub fn publish(&self, expectations: &Expectations, report: &Report) -> Result<(), Problem> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut body = CdrWriter::default();
         body.bits(Scalar::Int32, now.as_secs());
         body.bits(Scalar::Uint32, now.subsec_nanos().into());
         body.string("");
-        body.length(subjects.len());
-        for (kind, name) in subjects {
-            let own =
-                violations.iter().filter(|((of, it, _), _)| it == name && (*of == Part::Node) == (kind == "node"));
+        body.length(expectations.ids().count());
+        for id in expectations.ids() {
+            let own = report.violations.iter().filter(|((of, _), _)| *of == id);
             let texts = Vec::from_iter(own.map(|(_, finding)| finding.what.as_str()));
             let (level, message) =
                 if texts.is_empty() { (OK, "as expected".into()) } else { (ERROR, texts.join("; ")) };
             body.bits(Scalar::Byte, level.into());
-            body.string(&format!("{OWN_NODE}: {kind} {name}"));
+            body.string(&format!("{OWN_NODE}: {} {}", id.0.word(), id.1));
             body.string(&message);
-            body.string("");
-            body.length(0);
+            body.string(&self.hardware_id);
+            let values = report.figures.get(&id).map(values).unwrap_or_default();
+            body.length(values.len());
+            for (key, value) in values {
+                body.string(key);
+                body.string(&value);
+            }
         }
-        self.0.publish(&Body(body.into_body()))?;
+        self.publisher.publish(&Body(body.into_body()))?;
         Ok(())
     }
+}
+
+/// The units are in the keys, so that a plot can parse the values.
+fn values(figures: &Figures) -> Vec<(&'static str, String)> {
+    let seconds = |ns: u64| format!("{:.6}", ns as f64 / 1e9);
+    let mut values = vec![("rate_hz", format!("{:.3}", figures.rate)), ("lost", figures.lost.to_string())];
+    values.extend(figures.gap.map(|gap| ("gap_s", seconds(gap))));
+    values.extend(figures.age.map(|age| ("age_s", seconds(age))));
+    values
 }
 
 /// A message in little-endian CDR, without its header.

@@ -4,10 +4,11 @@ use crate::peer::{Peer, Root};
 use serde_json::Value;
 
 /// Command lines without JSON.
-const OPTIONS: [&[&str]; 9] = [
+const OPTIONS: [&[&str]; 10] = [
     &["ls", "--domain", "0"],
     &["-d", "0", "ls"],
     &["top", "--once", "--interval", "0.01"],
+    &["top", "--interval", "0.01", "--prometheus"],
     &["graph", "--dot", "--all"],
     &["graph", "--svg"],
     &["graph", "--dot"],
@@ -31,7 +32,7 @@ const KEYS: [(&[&str], &str, &[&str]); 11] = [
     (LS, "/endpoints/0", &["kind", "name", "type", "hash", "node", "context", "gid"]),
     (LS, "/endpoints/0/qos", &["reliability", "durability", "history", "depth", "liveliness"]),
     (LS, "/endpoints/0/qos", &["deadline_ns", "lifespan_ns", "lease_ns"]),
-    (TOP, "", &["domain", "seconds", "bytes", "nodes", "services"]),
+    (TOP, "", &["domain", "seconds", "bytes", "nodes", "services", "time_ns"]),
     (TOP, "/topics/0", &FLOW),
     (TOP, "/contexts/0", &["context", "pid", "bytes", "doorbells_per_second", "asleep", "endpoints"]),
     (DOCTOR, "/0", &["level", "what", "advice"]),

@@ -1,23 +1,19 @@
 //! `shoal doctor --expect`: checks a robot against the user's expectations, once or continuously.
 //!
-//! The checker polls the domain's counters periodically. One poll can find a violation, but cannot prove that there is
-//! none. That takes a full measurement, which is a series of polls that covers the window for rates.
+//! The meter's window moves on four times a second, and each window is checked on its own.
 
 use super::report;
 use crate::diagnosis::finding::{Cause, Finding, ok};
-use crate::diagnosis::observe;
-use crate::expectations::check::{self, Subject, Violations};
-use crate::expectations::faults::faults;
-use crate::expectations::file::Expectations;
-use crate::expectations::meter::{Meter, WINDOW};
+use crate::expectations::check::{Report, Violations, check};
+use crate::expectations::file::{Expectations, Part};
+use crate::expectations::meter::Meter;
 use crate::expectations::reports::DoctorNode;
-use crate::format::{count, plain, plain_json};
+use crate::format::{count, distinct, list, plain, plain_json};
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds::from_zero;
 use shoal_bags::full_topic;
 use shoal_client::ending_signals;
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,7 +28,7 @@ const MIN_SAVE_INTERVAL: Duration = Duration::from_mins(1);
 #[derive(clap::Args)]
 #[command(next_help_heading = "Expectations")]
 pub struct ExpectOptions {
-    /// Check only the nodes and topics in this TOML file: their faults, and their rates, gaps and ages
+    /// Compare the robot with this TOML file: its nodes and their connections, and their rates, gaps and ages
     #[arg(long, value_name = "FILE")]
     pub expect: Option<PathBuf>,
     /// First wait up to this long for all expectations to hold, as while the robot starts
@@ -47,117 +43,79 @@ pub struct ExpectOptions {
     /// Publish the result on /diagnostics
     #[arg(long, requires = "watch")]
     diagnostics: bool,
+    /// The hardware_id on /diagnostics (default: the host name)
+    #[arg(long, value_name = "ID", requires = "diagnostics")]
+    hardware_id: Option<String>,
     /// Let the black box with this node name save a bag when a violation begins, at most once a minute
     #[arg(long, value_name = "NODE", num_args = 0..=1, default_missing_value = "shoal_black_box", requires = "watch")]
     save_black_box: Option<String>,
 }
 
 struct Checker<'a> {
-    place: &'a place::Options,
     expectations: &'a Expectations,
-    meter: Meter,
-    /// The recent violations, each with the time at which it was last found.
-    recent: BTreeMap<Subject, (Finding, Instant)>,
-    /// When the faults of the whole computer were last measured.
-    measured_at: Instant,
-    /// Whether the last poll came too early to judge an expected transform, or an expected rate.
-    awaits_transform: bool,
-    awaits_rate: bool,
+    meter: Meter<'a>,
+    started: Instant,
 }
 
-impl<'a> Checker<'a> {
-    fn new(place: &'a place::Options, expectations: &'a Expectations) -> Result<Checker<'a>, Problem> {
-        let meter = check::meter(place, expectations)?;
-        let recent = BTreeMap::new();
-        Ok(Checker {
-            place,
-            expectations,
-            meter,
-            recent,
-            measured_at: Instant::now(),
-            awaits_transform: false,
-            awaits_rate: false,
-        })
-    }
-
-    /// The duration of a full measurement. A rate is valid only from the second poll that covers the whole window.
-    fn measuring_time(&self) -> Duration {
-        WINDOW + check::period(self.expectations)
-    }
-
-    /// Sleeps for one period, polls, and returns the recent violations. A violation is kept until it has been absent
-    /// for a full measurement, because one poll does not prove that a restarted node works.
-    fn poll(&mut self) -> Result<Violations, Problem> {
-        self.meter.wait(check::period(self.expectations));
-        let reading = self.meter.read(self.place)?;
-        let elapsed = self.meter.elapsed();
-        let mut found = check::violations(self.expectations, &reading, elapsed);
-        self.awaits_transform = check::awaits_transform(self.expectations, &reading, elapsed);
-        self.awaits_rate = check::awaits_rate(self.expectations, &reading);
-        if self.measured_at.elapsed() >= observe::WINDOW {
-            found.extend(faults(self.expectations, &self.meter.measure_host(), &reading));
-            self.measured_at = Instant::now();
+impl Checker<'_> {
+    /// Checks the next window. A rare transform first gets the time of its longest gap to appear.
+    fn next(&mut self) -> Result<Report, Problem> {
+        loop {
+            let report = check(self.expectations, self.meter.next_window()?);
+            if self.started.elapsed() > Duration::from_nanos(report.unseen_gap) {
+                return Ok(report);
+            }
         }
-        let (now, measuring_time) = (Instant::now(), self.measuring_time());
-        self.recent.retain(|_, (_, found_at)| now - *found_at < measuring_time);
-        self.recent.extend(found.into_iter().map(|(subject, finding)| (subject, (finding, now))));
-        Ok(self.recent.iter().map(|(subject, (finding, _))| (subject.clone(), finding.clone())).collect())
-    }
-
-    /// Runs a full measurement, and returns every violation that any of its polls found.
-    fn measure(&mut self) -> Result<Violations, Problem> {
-        self.recent.clear();
-        let mut all = self.poll()?;
-        let start = Instant::now();
-        while start.elapsed() < self.measuring_time() || self.awaits_transform {
-            all.extend(self.poll()?);
-        }
-        // This wait is limited, because a publisher that keeps restarting never has a valid rate.
-        while self.awaits_rate && start.elapsed() < 2 * self.measuring_time() {
-            all.extend(self.poll()?);
-        }
-        Ok(all)
     }
 
     fn all_hold(&self) -> Finding {
-        let (nodes, topics) =
-            (count(self.expectations.nodes.len(), "node"), count(self.expectations.topics.len(), "topic"));
-        ok(format!("all expectations hold: {nodes} and {topics}")).cause(Cause::Expectation)
+        let counted = |part: Part| {
+            let number = self.expectations.ids().filter(|(of, _)| *of == part).count();
+            (number > 0).then(|| count(number, part.word()))
+        };
+        let parts =
+            Vec::from_iter([Part::Node, Part::Topic, Part::Service, Part::Action].into_iter().filter_map(counted));
+        ok(format!("all expectations hold: {}", list(&parts))).cause(Cause::Expectation)
     }
 
-    fn findings(&self, violations: &Violations) -> Vec<Finding> {
-        if violations.is_empty() {
+    fn findings(&self, report: &Report) -> Vec<Finding> {
+        if report.violations.is_empty() {
             return vec![self.all_hold()];
         }
-        violations.values().cloned().collect()
+        report.shown().map(|(_, finding)| finding.clone()).collect()
     }
 }
 
 pub fn run(place: &place::Options, file: &Path, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
     let expectations = Expectations::read(file)?;
-    let mut checker = Checker::new(place, &expectations)?;
-    let (start, wait) = (Instant::now(), options.wait.unwrap_or_default());
-    let mut has_passed = false;
-    while !has_passed && start.elapsed() < wait {
-        has_passed = checker.measure()?.is_empty();
+    let meter = Meter::new(place, |id| expectations.interfaces.contains_key(id))?;
+    let mut checker = Checker { expectations: &expectations, meter, started: Instant::now() };
+    let mut report = checker.next()?;
+    while !report.violations.is_empty() && checker.started.elapsed() < options.wait.unwrap_or_default() {
+        report = checker.next()?;
     }
     if options.watch {
-        return watch(&mut checker, has_passed, options, is_json);
+        return watch(place, &mut checker, report, options, is_json);
     }
-    let violations = if has_passed { Violations::new() } else { checker.measure()? };
-    report::print(&checker.findings(&violations), report::Style::of(is_json, true))
+    report::print(&checker.findings(&report), report::Style::of(is_json, true))
 }
 
-/// Reports each change until a signal arrives. `has_passed`: a full measurement has just found no violation.
-fn watch(checker: &mut Checker<'_>, has_passed: bool, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
+/// Prints the first report and each change, until a signal arrives.
+fn watch(
+    place: &place::Options,
+    checker: &mut Checker<'_>,
+    mut report: Report,
+    options: &ExpectOptions,
+    is_json: bool,
+) -> Result<(), Problem> {
     let is_stopped = Arc::new(AtomicBool::new(false));
     for signal in ending_signals() {
         signal_hook::flag::register(signal, is_stopped.clone())?;
     }
     let needs_node = options.diagnostics || options.save_black_box.is_some();
-    let node = needs_node.then(|| DoctorNode::join(checker.place)).transpose()?;
+    let node = needs_node.then(|| DoctorNode::join(place)).transpose()?;
     let diagnostics = match &node {
-        Some(node) if options.diagnostics => Some(node.diagnostics()?),
+        Some(node) if options.diagnostics => Some(node.diagnostics(options.hardware_id.clone())?),
         _ => None,
     };
     let is_due = |last: Option<Instant>, period| last.is_none_or(|last| last.elapsed() >= period);
@@ -165,17 +123,16 @@ fn watch(checker: &mut Checker<'_>, has_passed: bool, options: &ExpectOptions, i
     // The scope waits for a save that is under way.
     std::thread::scope(|scope| {
         while !is_stopped.load(Ordering::Relaxed) {
-            // The first report needs a full measurement, because one poll cannot prove that all expectations hold.
-            let found = if has_passed || previous.is_some() { checker.poll()? } else { checker.measure()? };
+            let found = &report.violations;
             let has_changed = previous.as_ref().is_none_or(|previous| !previous.keys().eq(found.keys()));
             let is_new = |subject| previous.as_ref().is_none_or(|previous| !previous.contains_key(subject));
             if has_changed {
-                print_change(checker, previous.as_ref().unwrap_or(&Violations::new()), &found, is_json)?;
+                print_change(checker, previous.as_ref().unwrap_or(&Violations::new()), &report, is_json)?;
             }
             if let Some(diagnostics) = &diagnostics
                 && (has_changed || is_due(published_at, DIAGNOSTICS_PERIOD))
             {
-                diagnostics.publish(checker.expectations, &found)?;
+                diagnostics.publish(checker.expectations, &report)?;
                 published_at = Some(Instant::now());
             }
             if let Some((node, recorder)) = node.as_ref().zip(options.save_black_box.as_deref())
@@ -186,9 +143,10 @@ fn watch(checker: &mut Checker<'_>, has_passed: bool, options: &ExpectOptions, i
                 scope.spawn(move || save(node, recorder));
             }
             if options.exit_on_violation && !found.is_empty() {
-                return Err(Problem::ProblemsFound(count(found.len(), "problem")));
+                return Err(Problem::ProblemsFound(count(report.shown().count(), "problem")));
             }
-            previous = Some(found);
+            previous = Some(report.violations);
+            report = checker.next()?;
         }
         Ok(())
     })
@@ -200,21 +158,28 @@ fn save(node: &DoctorNode, recorder: &str) {
     }
 }
 
-fn print_change(checker: &Checker<'_>, before: &Violations, found: &Violations, is_json: bool) -> Result<(), Problem> {
+fn print_change(checker: &Checker<'_>, before: &Violations, report: &Report, is_json: bool) -> Result<(), Problem> {
     let mut out = std::io::stdout().lock();
     if is_json {
-        writeln!(out, "{}", plain_json(&checker.findings(found).iter().map(Finding::json).collect()))?;
+        let findings = checker.findings(report).into_iter().map(|finding| crate::json::with_time(finding.json()));
+        writeln!(out, "{}", plain_json(&findings.collect()))?;
         return Ok(());
     }
     let time = jiff::ZonedDateTime::now().strftime("%H:%M:%S%.3f").to_string();
-    for (_, finding) in found.iter().filter(|(subject, _)| !before.contains_key(*subject)) {
+    for (_, finding) in report.shown().filter(|(subject, _)| !before.contains_key(*subject)) {
         writeln!(out, "{time} wrong  {}", plain(&finding.what))?;
     }
-    let is_fine = |name: &String| found.keys().all(|(_, other, _)| other != name);
-    for name in crate::format::distinct(before.keys().map(|(_, name, _)| name.clone()).filter(is_fine)) {
-        writeln!(out, "{time} ok     {name} is as expected again")?;
+    let repaired = before.keys().filter(|(id, _)| report.violations.keys().all(|(other, _)| other != id));
+    let names = distinct(repaired.map(|((_, name), _)| name.clone()));
+    if !names.is_empty() {
+        writeln!(
+            out,
+            "{time} ok     {} {} as expected again",
+            list(&names),
+            if names.len() == 1 { "is" } else { "are" }
+        )?;
     }
-    if found.is_empty() {
+    if report.violations.is_empty() {
         writeln!(out, "{time} ok     {}", checker.all_hold().what)?;
     }
     Ok(())

@@ -5,6 +5,7 @@
 
 mod live;
 mod meter;
+mod metrics;
 mod page;
 mod rows;
 mod screen;
@@ -22,6 +23,7 @@ use meter::{Meter, Reading};
 use serde_json::{Value, json};
 use shoal_bags::full_topic;
 use std::io::{IsTerminal, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 use view::{Sort, Table, View};
 
@@ -42,6 +44,9 @@ pub struct Options {
     /// effect
     #[arg(long)]
     json: bool,
+    /// Print the counters once in the text format of Prometheus. With FILE, replace that file after each measurement
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "name", "filter"])]
+    prometheus: Option<Option<PathBuf>>,
     /// Show nodes instead of topics
     #[arg(long)]
     nodes: bool,
@@ -64,6 +69,10 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         all: options.all,
         ..View::default()
     };
+    if let Some(file) = &options.prometheus {
+        place.warn_of_isolated_nodes()?;
+        return metrics::run(place, file.as_deref(), options.interval, options.once);
+    }
     if options.json {
         place.warn_of_isolated_nodes()?;
         return stream(place, options);
@@ -110,7 +119,7 @@ fn stream(place: &place::Options, options: &Options) -> Result<(), Problem> {
             Reading::First => None,
         };
         if let Some(value) = value {
-            writeln!(std::io::stdout().lock(), "{}", plain_json(&value))?;
+            writeln!(std::io::stdout().lock(), "{}", plain_json(&crate::json::with_time(value)))?;
             if options.once {
                 return Ok(());
             }

@@ -25,6 +25,7 @@ use crate::problem::Problem;
 use node::NodeReport;
 use page::Page;
 use std::io::Write;
+use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -32,6 +33,9 @@ pub struct Options {
     name: String,
     /// Report only what concerns this node
     node: Option<String>,
+    /// Measure for this long (default: 1 s), to see a rare stall
+    #[arg(long = "for", value_name = "SECONDS", value_parser = crate::seconds::interval)]
+    time: Option<Duration>,
     /// Print all findings, paths and endpoints, in place of what fits 24 lines
     #[arg(long, short)]
     verbose: bool,
@@ -42,7 +46,7 @@ pub struct Options {
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let location = place.location()?;
-    let host = Host::measure(&location, WINDOW);
+    let host = Host::measure(&location, options.time.unwrap_or(WINDOW));
     let question = Question::new(&host, place.domain(), &options.name, options.node.as_deref());
     let node = NodeReport::of(&question);
     let answer = match &node {

@@ -17,12 +17,14 @@ pub fn lines(hops: &[Hop<'_>], width: usize) -> Vec<String> {
         format!("From {start} on:")
     };
     let mut lines = wrapped(&heading, "", width);
-    let mut table =
-        Table::new(&[("INPUT", Left), ("NODE", Left), ("IN QUEUE", Right), ("IN NODE", Right), ("", Left)], 0);
+    let columns =
+        [("INPUT", Left), ("NODE", Left), ("IN QUEUE", Right), ("IN NODE", Right), ("AT MOST", Right), ("", Left)];
+    let mut table = Table::new(&columns, 0);
     for hop in hops {
         let mark = if hop.is_in_callback { "" } else { "*" };
         let (input, node) = (hop.input.detail.name.clone(), hop.input.node());
-        table.row(vec![input, node, latency(hop.in_queue), latency(hop.in_node), mark.into()]);
+        let [in_queue, in_node, longest] = [hop.in_queue, hop.in_node, hop.longest_in_node].map(latency);
+        table.row(vec![input, node, in_queue, in_node, longest, mark.into()]);
     }
     lines.extend(table.lines(width - 4).into_iter().map(|line| format!("    {line}")));
     if hops.iter().any(|hop| !hop.is_in_callback) {
@@ -35,7 +37,8 @@ pub fn json(hops: &[Hop<'_>]) -> Value {
     let hop = |hop: &Hop<'_>| {
         json!({
             "node": hop.input.node(), "input": hop.input.detail.name, "output": hop.output.detail.name,
-            "in_queue_ns": hop.in_queue, "in_node_ns": hop.in_node, "in_callback": hop.is_in_callback,
+            "in_queue_ns": hop.in_queue, "in_node_ns": hop.in_node, "longest_in_node_ns": hop.longest_in_node,
+            "in_callback": hop.is_in_callback,
         })
     };
     hops.iter().map(hop).collect()

@@ -29,7 +29,7 @@ pub fn of(topic: &Topic<'_>) -> Vec<Finding> {
     let senders = || topic.senders.iter().copied();
     let sources = hops.iter().flat_map(|hop| Topic::of(topic.host, hop.input).senders);
     let mut found = Vec::from_iter(senders().chain(sources).find_map(overrun));
-    found.extend(senders().find_map(interrupted));
+    found.extend(senders().find_map(|sender| interrupted(sender).or_else(|| paused(sender))));
     found.extend(hops.iter().flat_map(|hop| slow_input(topic, hop)));
     found.extend(slow_node(&hops));
     found.extend(senders().find_map(old_stamps));
@@ -111,6 +111,18 @@ fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
         what += &format!(", after {} had taken a message of {}", input.started_node(), input.detail.name);
     }
     what.extend(starvation(sender).map(|blame| blame.what));
+    about(sender, Cause::Late, remark(what))
+}
+
+/// A remark if a periodic publisher has paused during a measurement that is long enough to know its period.
+fn paused(sender: Endpoint<'_>) -> Option<Finding> {
+    let timing = sender.timing().filter(|_| sender.domain.seconds() >= 2.0)?;
+    let usual = timing.usual_gap(sender.timeline_id()).filter(|usual| fits_rate(sender, *usual))?;
+    let times = timing.send_times(sender.timeline_id());
+    let recent = times.array_windows().take_while(|[later, _]| *later > sender.domain.began());
+    let gap = recent.map(|[later, earlier]| later - earlier).max().filter(|gap| *gap >= LATE + 2 * usual)?;
+    let (node, name) = (sender.node(), &sender.detail.name);
+    let what = format!("{node} publishes {name} every {}, but has paused for {}", latency(usual), latency(gap));
     about(sender, Cause::Late, remark(what))
 }
 

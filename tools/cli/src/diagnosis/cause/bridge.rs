@@ -90,10 +90,16 @@ fn by_namespace(status: &Status, name: &str) -> Option<Finding> {
 }
 
 /// The problems and drops that bridges report for a topic. A report stays in a bridge's status for minutes, so the
-/// verdict is at worst "Partly" if any message has arrived, even if the sender has since stopped.
+/// verdict is at worst "Partly" if any message has arrived, even if the sender has since stopped. The link of a
+/// viewer is not the robot's problem.
 pub fn reported_problems(topic: &Topic<'_>) -> Vec<Finding> {
     let has_taken = || topic.pairings().iter().any(|pairing| pairing.stages().total.taken > 0);
+    let remote = Vec::from_iter(topic.endpoints().filter(|end| end.is_remote()));
+    let is_only_watched = !remote.is_empty() && remote.iter().all(|end| topic.only_watches(*end));
     let soften = |finding: Finding| {
+        if is_only_watched {
+            return finding.verdict(Verdict::YesBut);
+        }
         let verdict = if has_taken() { finding.verdict.min(Verdict::Partly) } else { finding.verdict };
         finding.verdict(verdict)
     };

@@ -2,7 +2,7 @@
 
 use super::Cause;
 use crate::diagnosis::finding::{Finding, Verdict, note, wrong};
-use crate::diagnosis::observe::{CLOCK, Clock, Endpoint, Stamp, frame_id};
+use crate::diagnosis::observe::{CLOCK, Clock, Endpoint, Stamp, TF_TYPE, frame_id};
 use crate::diagnosis::role::Role;
 use crate::format::{latency, span};
 use shoal_registry::Kind;
@@ -100,12 +100,25 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
         finding.cause(Cause::Clock).verdict(Verdict::YesBut)
     } else {
         // A zero stamp with an empty frame means that the node does not use the header at all.
-        let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && frame_id(sender).is_none_or(|it| it.is_empty());
+        let has_no_frame = || frame_id(sender).is_none_or(|it| it.is_empty());
+        let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && has_no_frame() && !feeds_transforms(sender);
         let bad = BadStamp::of(Stamp::of(sender)?, sender).filter(|bad| !is_unused(bad))?;
         let what = format!("the messages of {node} on {name} have a time (header.stamp) that is {}", bad.words());
         note(what, bad.advice(&node)).cause(Cause::Stamp)
     };
     Some(finding.topic(name).nodes([node]))
+}
+
+/// Whether these are joint states for a node that publishes transforms. They have no frame, but their stamp is needed.
+fn feeds_transforms(sender: Endpoint<'_>) -> bool {
+    let publishes_tf = |reader: Endpoint<'_>| {
+        sender
+            .domain
+            .all(Kind::Publisher)
+            .any(|it| it.detail.node == reader.detail.node && it.detail.type_name == TF_TYPE)
+    };
+    sender.detail.type_name.ends_with("/JointState")
+        && sender.domain.endpoints(Kind::Subscription, &sender.detail.name).any(publishes_tf)
 }
 
 /// Whether the stamps of a publisher are far from the clock of a reader.

@@ -7,6 +7,7 @@ use super::topic::{Topic, TopicKind};
 use crate::diagnosis::finding::{Finding, Level, Verdict, note, remark, wrong};
 use crate::diagnosis::observe::{Domain, Endpoint, TF_TYPE, frame_id};
 use crate::diagnosis::role::Role;
+use crate::diagnosis::tf_lookup::{Failure, look_up};
 use crate::diagnosis::tf_tree::{Edge, Rejected, Tree};
 use crate::format::{distinct, list, rate, span};
 use shoal_registry::Kind;
@@ -80,14 +81,6 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
         }
     }
     None
-}
-
-/// The findings for the transforms that `is_wanted` accepts by parent and child, and whose stamps are far in the past.
-pub fn outdated(topic: &Topic<'_>, is_wanted: impl Fn(&str, &str) -> bool) -> Vec<Finding> {
-    let mut edges = Tree::of(topic.domain, topic.name).map(|tree| tree.edges).unwrap_or_default();
-    edges.retain(|edge| is_wanted(&edge.parent, &edge.child) && edge.is_current());
-    edges.retain(|edge| edge.stamp.is_some_and(|stamp| stamp.age > clock::MAX_CLOCK_OFFSET as i64));
-    edges.iter().filter_map(bad_stamp).map(|finding| finding.topic(topic.name)).collect()
 }
 
 /// The trees that have a listener, and whose namespace contains the topic.
@@ -220,6 +213,7 @@ fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
         return None;
     }
     let frame = frame_id(publisher)?;
+    let mut cause = Cause::Tf;
     let (problem, advice) = if frame.is_empty() {
         if !is_spatial(publisher) {
             return None;
@@ -227,15 +221,36 @@ fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
         ("without a frame (header.frame_id)".to_owned(), format!("fill in the frame_id and the stamp in {node}"))
     } else if frame.starts_with('/') {
         (format!("in the frame {frame}, which tf2 refuses"), "remove the slash from the frame_id".to_owned())
-    } else if tree.unseen.is_empty() && !tree.edges.is_empty() && !tree.frames().contains(frame.as_str()) {
-        let advice = format!(
-            "publish a transform to {frame} (in the URDF, or with static_transform_publisher), or correct the frame_id"
-        );
-        (format!("in the frame {frame}, which no transform has"), advice)
+    } else if tree.unseen.is_empty() && !tree.edges.is_empty() {
+        let links = tree.links();
+        let failure = look_up(&links, &frame).err()?;
+        if matches!(failure, Failure::Extrapolation(_)) {
+            cause = Cause::Stamp;
+        }
+        let (reason, advice) = explained(&failure, &frame);
+        (format!("in the frame {frame}, {reason}"), advice)
     } else {
         return None;
     };
-    Some(note(format!("{node} publishes {name} {problem}"), advice).cause(Cause::Tf).nodes([node]))
+    Some(note(format!("{node} publishes {name} {problem}"), advice).cause(cause).nodes([node]))
+}
+
+/// Why the lookup of a frame fails, and the advice.
+fn explained(failure: &Failure<'_>, frame: &str) -> (String, String) {
+    let publish = |child| format!("publish a transform to {child} (in the URDF, or with static_transform_publisher)");
+    match failure {
+        Failure::Unknown => ("which no transform has".into(), format!("{}, or correct the frame_id", publish(frame))),
+        Failure::Cycle => {
+            ("which is in a circle, or below one".into(), "publish each transform in one direction only".into())
+        }
+        Failure::Disconnected(root, other) => {
+            (format!("whose tree begins at {root}, and is not connected to {other}"), publish(root))
+        }
+        Failure::Extrapolation(child) => (
+            format!("and the transform to {child} has no stamp near the present"),
+            "see `shoal why /tf` for the publisher of that transform".into(),
+        ),
+    }
 }
 
 fn bad_stamp(edge: &Edge<'_>) -> Option<Finding> {

@@ -94,6 +94,12 @@ impl<'a> Topic<'a> {
         if self.is_about_readers { Role::Node } else { Role::of(reader) }
     }
 
+    /// Whether the problems of a reader are not the robot's. A viewer counts if no node reads the topic.
+    pub fn only_watches(&self, reader: Endpoint<'_>) -> bool {
+        let role = self.role(reader);
+        role == Role::Tool || (role == Role::Viewer && !self.readers_in(Role::Node).is_empty())
+    }
+
     pub fn readers_in(&self, role: Role) -> Vec<Endpoint<'a>> {
         self.readers.iter().copied().filter(|reader| self.role(*reader) == role).collect()
     }
@@ -223,8 +229,7 @@ impl<'a> Topic<'a> {
         if is_asked || is_notable {
             found.extend(delivery::finding(pairing, &stages));
         }
-        let role = self.role(pairing.reader);
-        if role == Role::Tool || (role == Role::Viewer && !self.readers_in(Role::Node).is_empty()) {
+        if self.only_watches(pairing.reader) {
             // A watcher's problem is not the robot's: keep only the serious ones, and weaken their verdict.
             found.retain(|finding| finding.verdict >= Verdict::Partly);
             for finding in &mut found {

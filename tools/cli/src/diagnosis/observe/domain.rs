@@ -13,12 +13,13 @@ use crate::diagnosis::timing::{Durations, Load, Timing, Work};
 use crate::machine::process::Process;
 use shoal_bags::PlayerState;
 use shoal_bridge_core::status::Status;
-use shoal_client::peek::{Lag, Peek, Responses, SamplePreview};
+use shoal_client::peek::{Lag, Peek, Responses, SamplePreview, SendTimes};
 use shoal_message::devices::{self, SubscriptionNote};
 use shoal_registry::{ContextLife, Departed, Detail, Kind, LossCause, Observer, RunView, SlotId};
 use shoal_rmw::Deadline;
 use shoal_rmw::tools::neighbours::NodeOwner;
 use shoal_rmw::tools::{DomainName, read_note, remote_identity};
+use shoal_shm::ring;
 use shoal_shm::segment::DomainDir;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
@@ -49,13 +50,6 @@ impl Collector {
     pub(super) fn poll(&mut self) {
         self.threads.poll();
         self.transforms.poll(&self.observer, &self.peek);
-    }
-
-    /// What the publishers of tf in this snapshot have sent up to now.
-    pub(super) fn transforms(&mut self, snapshot: &Snapshot) -> HashMap<SlotId, SeenTransforms> {
-        self.transforms.open(snapshot);
-        self.transforms.poll(&self.observer, &self.peek);
-        self.transforms.seen()
     }
 }
 
@@ -229,6 +223,12 @@ impl Domain {
         PlayerState::of_note(&read_note(self.observer.dir(), context, PlayerState::NOTE)?)
     }
 
+    /// The send times in a sender's ring now, if it has sent more than `count` messages.
+    pub fn send_times_after(&self, sender: &Detail, count: u64) -> Option<SendTimes> {
+        let has_more = ring::newest(self.observer.hot(sender.slot.index)?.head()) > count;
+        has_more.then(|| self.peek.send_times(&self.observer, sender))
+    }
+
     pub fn observer(&self) -> &Observer {
         &self.observer
     }
@@ -327,6 +327,11 @@ impl<'a> Endpoint<'a> {
     /// Whether the next start changes the name of the endpoint's node.
     pub fn has_generated_name(self) -> bool {
         is_generated(&self.node(), self.pid())
+    }
+
+    /// When the endpoint was created, in ns of CLOCK_MONOTONIC.
+    pub fn created(self) -> u64 {
+        self.domain.observer.stats(self.detail).map_or(self.domain.now(), |stats| stats.since)
     }
 
     /// Whether the endpoint is behind a bridge: on another computer, or on another middleware.

@@ -22,5 +22,4 @@ pub use domains::domain_names;
 pub use monitor::{Host, Monitor, POLL_PERIOD, WINDOW};
 pub use send_pattern::{STREAM_MESSAGES, is_overdue};
 pub use snapshot::{Snapshot, full_name, owner};
-pub use time::{Clock, SimTime, Stamp, frame_id, stamp_age};
-pub use transforms::SeenTransforms;
+pub use time::{Clock, SimTime, Stamp, frame_id};

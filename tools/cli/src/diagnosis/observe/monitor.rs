@@ -3,9 +3,8 @@
 use super::domain::{Collector, Domain};
 use super::domains::Domains;
 use super::snapshot::Snapshot;
-use super::transforms::SeenTransforms;
 use crate::machine::process::{self, FileId, Process};
-use shoal_registry::{ObserveError, SlotId};
+use shoal_registry::ObserveError;
 use shoal_rmw::tools::DomainLocation;
 use shoal_rmw::tools::neighbours::{Neighbour, other_shm};
 use std::collections::{BTreeSet, HashMap};
@@ -97,11 +96,6 @@ impl Monitor {
     /// Reads thread events and transforms before the nodes overwrite them. Call this often between measurements.
     pub fn poll(&mut self) {
         self.collectors.values_mut().for_each(Collector::poll);
-    }
-
-    /// The transforms of a domain, between two measurements. Empty if the last measurement did not have the domain.
-    pub fn transforms(&mut self, snapshot: &Snapshot) -> HashMap<SlotId, SeenTransforms> {
-        self.collectors.get_mut(&snapshot.registry).map(|collector| collector.transforms(snapshot)).unwrap_or_default()
     }
 
     pub fn poll_for(&mut self, time: Duration) {

@@ -78,12 +78,6 @@ impl Stamp {
     }
 }
 
-/// How old a message was by its header and the wall clock when it was sent. `None`: it has no stamp.
-pub fn stamp_age(type_name: &str, message: &SamplePreview) -> Option<i64> {
-    let stamp = if begins_with_header(type_name) { time_in(message)? } else { return None };
-    Stamp::new(stamp, message.sent_at, message.sent_by_our_clock(), None).known_age()
-}
-
 /// The first of the two whose body is readable. While a publisher writes a large message, its last one is gone.
 fn with_body(newest: Option<SamplePreview>, previous: Option<SamplePreview>) -> Option<SamplePreview> {
     [newest, previous].into_iter().flatten().find(|message| message.start.is_some())

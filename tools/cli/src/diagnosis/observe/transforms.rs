@@ -16,6 +16,8 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_FRAMES: usize = 10_000;
 /// A transform that was not sent for this many ns has paused.
 const PAUSE: u64 = 2_000_000_000;
+/// A poll that comes this many ns after the previous one is late.
+const LATE_POLL: u64 = 50_000_000;
 /// The longest gap between two stamps is remembered for this many ns, and then replaced by the next gap.
 const RECENT: u64 = 1_000_000_000;
 
@@ -134,14 +136,22 @@ impl SeenTransforms {
 
     fn poll(&mut self, observer: &Observer, peek: &Peek) {
         let Some(head) = observer.hot(self.publisher.slot.index).map(|hot| ring::newest(hot.head())) else { return };
-        self.read_at = Deadline::now().nanos();
+        let previous_poll = std::mem::replace(&mut self.read_at, Deadline::now().nanos());
         let before = self.head.replace(head);
         if before >= Some(head) {
             return;
         }
         let first = before.unwrap_or(0).max(head.saturating_sub(MAX_MESSAGES)) + 1;
         let mut read = 0;
-        for body in peek.bodies(observer, &self.publisher, first..=head, MAX_BYTES).iter().rev() {
+        let bodies = peek.bodies(observer, &self.publisher, first..=head, MAX_BYTES);
+        // If this process was delayed, the overwritten messages may have had any transform. That time is no gap.
+        let delay = self.read_at - previous_poll;
+        if delay > LATE_POLL && before.is_some_and(|before| head - before > bodies.len() as u64) {
+            for seen in self.frames.values_mut() {
+                seen.updated_at += delay;
+            }
+        }
+        for body in bodies.iter().rev() {
             let Some(transforms) = parse_transforms(&body.bytes) else { continue };
             read += 1;
             for transform in transforms {

@@ -114,6 +114,8 @@ impl<'a> Pairing<'a> {
             Some(waited) if received.taken == 0 => self.reader.domain.now() - waited,
             _ => received.stats.newest_taken,
         };
+        // A wait that has ended before the measurement is not the fault of the present work.
+        let age = age.filter(|_| received.taken > 0);
         let work = age.max(waited).and_then(|delay| dominant_work(self.reader, from, delay.max(LATE)));
         // If the reader is not stalled right now, use the work that caused its last skip.
         let work = work.or_else(|| stall(self.reader, received.stats.skips.last));
@@ -122,7 +124,7 @@ impl<'a> Pairing<'a> {
     }
 
     /// How long unread messages have waited since the last take. `None` for a short wait without a lasting backlog.
-    fn waited(&self, received: &Received) -> Option<u64> {
+    pub fn waited(&self, received: &Received) -> Option<u64> {
         if !received.has_unread {
             return None;
         }
@@ -229,7 +231,8 @@ impl Call {
 fn dominant_work_of_client(client: Endpoint<'_>, received: &Received, waited: Option<u64>) -> Option<DominantWork> {
     let work = match waited {
         Some(waited) => dominant_work(client, client.domain.now() - waited, waited),
-        None => dominant_work(client, received.stats.newest_taken, received.stats.last_age),
+        None if received.taken > 0 => dominant_work(client, received.stats.newest_taken, received.stats.last_age),
+        None => None,
     };
     let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
     // Unattributed work that still runs proves nothing: after a time-out, a program may stop spinning for good.

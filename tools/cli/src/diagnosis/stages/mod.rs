@@ -8,5 +8,6 @@ mod states;
 
 pub use measure::{Pairing, halt};
 pub use states::{
-    Call, CallState, Counts, Halt, LAG, LATE, Published, ReaderState, STALE, SenderState, Stages, is_stuck,
+    Call, CallState, Counts, Halt, LAG, LATE, MAX_MISSED_SHARE, Published, ReaderState, STALE, SenderState, Stages,
+    is_stuck,
 };

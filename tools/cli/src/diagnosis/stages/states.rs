@@ -14,7 +14,7 @@ pub const STALE: u64 = 1_000_000_000;
 /// The shortest wait that can count as stuck.
 const MIN_STUCK_TIME: u64 = 2_000_000_000;
 /// A reader may miss this share of the messages, as on a busy computer.
-const MAX_MISSED_SHARE: f64 = 0.05;
+pub const MAX_MISSED_SHARE: f64 = 0.05;
 
 /// Whether a wait is over `MIN_STUCK_TIME`, and over three times the longest earlier wait that did end.
 pub fn is_stuck(waited: u64, longest_before: u64) -> bool {
@@ -196,10 +196,10 @@ impl Stages {
         if self.recent.is_many(self.recent.lost) || (self.lacks_memory && self.recent.skipped + self.recent.lost > 0) {
             return ReaderState::Losing;
         }
-        // Earlier skips still count if the last one is recent, if messages wait, or between two bursts.
+        // Earlier skips still count if the last one is recent, if messages wait and none is taken, or between bursts.
         let is_idle = self.recent.all() == 0;
         let skipped_recently = !is_stuck(self.since_skip, stall_period);
-        let skips_again = skipped_recently || self.waited.is_some() || (is_idle && self.has_bursts);
+        let skips_again = skipped_recently || (is_idle && (self.waited.is_some() || self.has_bursts));
         let skips_now = self.recent.is_many(self.recent.skipped) || (has_skipped && skips_again);
         let falls_behind = self.waited.is_some() && self.age.is_some_and(|age| age >= STALE);
         if skips_now || falls_behind {
@@ -225,7 +225,7 @@ impl Stages {
             ReaderState::Resting
         } else if has_skipped {
             ReaderState::SkippedEarlier
-        } else if is_explained && self.age.max(self.waited).is_some_and(|age| age >= LATE) {
+        } else if is_explained && self.age.filter(|_| self.recent.taken > 0).max(self.waited) >= Some(LATE) {
             ReaderState::Late
         } else {
             ReaderState::TakesAll

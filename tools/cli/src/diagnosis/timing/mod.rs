@@ -118,8 +118,9 @@ pub struct Load {
 /// The latency from a subscription's take to a publisher's next message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Response {
-    /// The median time from the take to the publish, in ns.
+    /// The median and the longest time from the take to the publish, in ns.
     pub delay: u64,
+    pub longest: u64,
     /// False: the message was published after the input's callback, as by a timer.
     pub is_in_callback: bool,
 }
@@ -398,7 +399,7 @@ impl Timing {
             }
         }
         let (is_in_callback, delays) = delays.into_iter().max_by_key(|(_, delays)| delays.len())?;
-        Some(Response { delay: median(delays)?, is_in_callback })
+        Some(Response { longest: *delays.iter().max()?, delay: median(delays)?, is_in_callback })
     }
 }
 
@@ -482,9 +483,9 @@ mod tests {
     #[test]
     fn a_publish_responds_to_the_callback_around_it_or_else_to_the_newest_input() {
         let relay = timing(&["wait@1 take1@2 send9@22 wait@23", "wait@1 take2@20 wait@21"]);
-        assert_eq!(relay.response(9, 1), Some(Response { delay: 20, is_in_callback: true }));
+        assert_eq!(relay.response(9, 1), Some(Response { delay: 20, longest: 20, is_in_callback: true }));
         let timer = timing(&["wait@1 take1@2 wait@3 return@50 send9@51 wait@52"]);
-        assert_eq!(timer.response(9, 1), Some(Response { delay: 49, is_in_callback: false }));
+        assert_eq!(timer.response(9, 1), Some(Response { delay: 49, longest: 49, is_in_callback: false }));
         assert_eq!(timer.response(9, 2), None);
     }
 

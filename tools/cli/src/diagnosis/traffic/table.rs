@@ -10,7 +10,7 @@ use crate::diagnosis::timing::{Durations, Load};
 use crate::selection::Selected;
 use shoal_bridge_core::status::Status;
 use shoal_client::peek::Lag;
-use shoal_registry::Kind;
+use shoal_registry::{Kind, TakeCounts};
 use std::collections::{BTreeSet, HashMap};
 
 #[derive(Clone, Debug, Default)]
@@ -56,6 +56,8 @@ pub struct SenderTraffic {
     pub dropped_per_second: f64,
     /// Messages since the endpoint was created.
     pub total: u64,
+    /// The time since its newest message, in ns.
+    pub silence: Option<u64>,
     /// The bytes of its newest message.
     pub size: Option<u32>,
     /// How old the `header.stamp` of its newest message was when the message was sent, in ns.
@@ -71,6 +73,9 @@ pub struct ReceiverTraffic {
     pub sent_per_second: f64,
     pub taken_per_second: f64,
     pub missed_per_second: f64,
+    /// Since the endpoint was created.
+    pub totals: TakeCounts,
+    pub lost: u64,
     /// The mean time from publish to take, in ns. `None` while nothing is sent or taken.
     pub age: Option<u64>,
     pub callback: Option<Durations>,
@@ -185,6 +190,7 @@ fn sender(end: Endpoint<'_>) -> SenderTraffic {
         jitter: end.jitter(),
         dropped_per_second: sent.dropped_per_second,
         total: sent.total,
+        silence: end.silence(),
         size: end.newest().map(|newest| newest.size),
         stamp_age: stamp_age(end),
     }
@@ -210,6 +216,8 @@ fn receiver<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> ReceiverTraffic {
         sent_per_second,
         taken_per_second: pairing.taken_per_second(),
         missed_per_second: f64::from(received.missed) / end.domain.seconds(),
+        totals: received.since_start,
+        lost: received.stats.lost,
         age: if is_age_current { received.age } else { None },
         callback: end.callback(),
         lag: if topic.kind == TopicKind::Topic { pairing.lag() } else { None },

@@ -1,0 +1,154 @@
+"""The written check fails for each mutation that changes what a node receives, and holds again afterwards."""
+import collections
+import concurrent.futures
+import json
+import os
+import random
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeVar
+
+from robots import nodes
+from robots.judge import Said
+from robots.mutations import Mutation, draw_wired_robot, mutations
+from robots.plan import VIEWERS, Node
+from robots.receipts import LATE, VARIABLE, Receipts
+from robots.running import RunningRobot
+from robots.times import SECOND
+from support.case import IS_LONG, Trial, case
+from support.timing import poll, wait
+
+T = TypeVar("T")
+
+#: So many robots run at the same time.
+BATCH = 4 if IS_LONG else 1
+
+#: A short run tries so many mutations of one robot.
+SAMPLE = int(os.environ.get("SHOAL_TEST_MUTATIONS", 5))
+
+#: The seconds after a start in which the slowest stream has had its first message. A window begins with that message.
+SETTLING = 1.0
+
+#: The limits of a file are too loose if a node was delayed for so many seconds while the file was written.
+MAX_DELAY_IN_DRAFT = 0.3
+
+#: A mutation is missed if the check passes it so often. A delay of the machine also changes what the nodes receive.
+ATTEMPTS = 3
+
+
+class MutatedRobot:
+    def __init__(self, t: Trial, seed: int, has_remote_computer: bool, sample: int | None) -> None:
+        self.t = t
+        self.seed = seed
+        self.file = Path(t.work, f"robot-{seed}.toml")
+        self.log = Path(t.work, f"receipts-{seed}")
+        robot = draw_wired_robot(seed, has_remote_computer)
+        self.running = RunningRobot(t, seed, robot, {VARIABLE: str(self.log)})
+        every = list(mutations(robot))
+        self.left = collections.deque(random.Random(seed).sample(every, sample) if sample else every)
+        self.misses = 0
+        self.healthy_endpoints = 0
+
+    def endpoints(self) -> int:
+        return len(json.loads(self.running.ask("ls", "--json").text)["endpoints"])
+
+    def receipts(self, said: Said) -> Receipts:
+        return Receipts.read(self.log, said.run.begin / SECOND, said.run.end / SECOND, VIEWERS)
+
+    def write_file(self) -> None:
+        said = poll(lambda: self.running.ask("doctor", "--write-expectations", "4"),
+                    lambda said: self.receipts(said).longest_delay < MAX_DELAY_IN_DRAFT)
+        print(f"robot {self.seed}:\n{said.text}", flush=True)
+        self.file.write_text(said.text, encoding="utf-8")
+        self.healthy_endpoints = self.endpoints()
+
+    def replace(self, name: str, plans: list[Node]) -> None:
+        """Starts these plans in place of a node, or of its mutation."""
+        processes = self.running.processes
+        for old in [key for key in processes if key.partition("#")[0] == name]:
+            processes[old].kill()
+            processes.pop(old).close()
+        self.log.write_bytes(b"")
+        for number, plan in enumerate(plans):
+            process = processes[f"{name}#{number}"] = self.running.fork(plan, nodes.new_record([plan]))
+            process.expect()
+            process.tell()
+
+    def check(self) -> tuple[Said, Receipts]:
+        time.sleep(SETTLING)
+        said = self.running.ask("doctor", "--expect", str(self.file))
+        return said, self.receipts(said)
+
+    def check_healthy(self) -> tuple[Receipts, int]:
+        """Returns when the check holds, with the receipts of that check and the number of the failed ones."""
+        def check_again() -> Said:
+            results.append(self.check())
+            return results[-1][0]
+        # A bridge needs some time to show a restarted node.
+        wait(lambda: self.endpoints() != self.healthy_endpoints and f"robot {self.seed} has other endpoints")
+        results: list[tuple[Said, Receipts]] = []
+        poll(check_again, lambda said: said.status == 0)
+        records = Receipts.read(self.log, 0, time.monotonic(), VIEWERS)
+        for said, _ in results[:-1]:
+            was_delayed = records.longest_delay >= LATE or records.complete_at > said.run.begin / SECOND - LATE
+            self.t.check(was_delayed, f"robot {self.seed} is healthy again, and fails: {said.words()}")
+        return results[-1][1], len(results) - 1
+
+    def judge(self, mutation: Mutation, said: Said, mutated: Receipts, healthy: Receipts) -> str:
+        """Returns the outcome, or an empty text if the mutation has to be repeated."""
+        changes = mutated.changes(healthy)
+        subject = f"robot {self.seed}, /{mutation.node}: a mutation {mutation.name}"
+        print(f"{subject}: {len(changes)} changes, {said.words()[:200]}", flush=True)
+        self.misses = self.misses + 1 if changes and not said.status else 0
+        if 0 < self.misses < ATTEMPTS:
+            self.left.appendleft(mutation)
+            return ""
+        if self.misses:
+            self.misses = 0
+            self.t.check(False, f"{subject}, and the check holds although these have changed: {changes}")
+            return "missed"
+        return "found" if changes else "without an effect"
+
+
+def at_once(work: Callable[[MutatedRobot], T], robots: list[MutatedRobot]) -> list[T]:
+    with concurrent.futures.ThreadPoolExecutor(len(robots)) as pool:
+        return list(pool.map(work, robots))
+
+
+def mutate_each(robots: list[MutatedRobot], counts: collections.Counter[str]) -> None:
+    """Tries the next mutation of each robot. Only the checks run in threads, because a thread must not fork."""
+    chosen = [robot.left.popleft() for robot in robots]
+    for robot, mutation in zip(robots, chosen):
+        robot.replace(mutation.node, mutation.plans)
+    results = at_once(MutatedRobot.check, robots)
+    for robot, mutation in zip(robots, chosen):
+        robot.replace(mutation.node, [robot.running.robot.nodes[mutation.node]])
+    restored = at_once(MutatedRobot.check_healthy, robots)
+    for robot, mutation, (said, mutated), (healthy, failures) in zip(robots, chosen, results, restored):
+        counts[robot.judge(mutation, said, mutated, healthy) or "repeated"] += 1
+        counts["failed checks of a delayed healthy robot"] += failures
+
+
+def mutate_robots(t: Trial, count: int, has_remote_computer: bool) -> None:
+    """The seed is that of the first robot."""
+    counts: collections.Counter[str] = collections.Counter()
+    for batch in t.rounds(count // BATCH) if IS_LONG else [0]:
+        seeds = range(t.seed + batch * BATCH, t.seed + (batch + 1) * BATCH)
+        robots = [MutatedRobot(t, seed, has_remote_computer, None if IS_LONG else SAMPLE) for seed in seeds]
+        at_once(MutatedRobot.write_file, robots)
+        while active := [robot for robot in robots if robot.left]:
+            mutate_each(active, counts)
+        for robot in robots:
+            robot.running.kill()
+    t.note(", ".join(f"{count} {outcome}" for outcome, count in sorted(counts.items())))
+
+
+@case(cores=0.4 * BATCH, limit=8 * 3600 if IS_LONG else 600)
+def the_written_check_fails_for_each_mutation_that_changes_what_a_node_receives(t: Trial) -> None:
+    mutate_robots(t, 40, has_remote_computer=False)
+
+
+@case(cores=0.4 * BATCH, limit=4 * 3600 if IS_LONG else 600, interop=True)
+def the_written_check_fails_for_the_mutations_of_a_robot_with_a_remote_computer(t: Trial) -> None:
+    mutate_robots(t, 12, has_remote_computer=True)

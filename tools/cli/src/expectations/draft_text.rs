@@ -1,0 +1,176 @@
+//! Turns a [`Draft`] into the text of a file, with loose limits. A stream gets a table, and any other interface one
+//! line. All times are in ns.
+
+use super::draft::{Draft, InterfaceDraft, Sent, Taken};
+use super::file::Part;
+use crate::format::{latency, rate, span};
+use serde_json::json;
+
+/// Margins for a busier computer: `min-rate` and `max-rate` are these multiples of the lowest and the highest rate.
+/// Time limits are this multiple of the longest time, but at least `MIN_SECONDS`.
+const MIN_RATE_FACTOR: f64 = 0.7;
+const MAX_RATE_FACTOR: f64 = 1.5;
+const TIME_FACTOR: f64 = 3.0;
+const MIN_SECONDS: f64 = 0.5;
+
+const MAX_LINE: usize = 120;
+
+/// A key with its value, and the measured figure.
+struct Key(String, Option<String>);
+
+/// The text for a measurement that has lasted for `time`.
+pub fn text(draft: &Draft, time: u64) -> String {
+    let mut text = format!(
+        "# Measured for {}. Delete the nodes that run on demand, and the rates and gaps of such topics.\nnodes = [\n",
+        span(time)
+    );
+    for (name, node) in &draft.nodes {
+        let keys = node.was_inactive.then(|| Key("active = false".into(), None));
+        let comment = if node.is_remote { "  # remote" } else { "" };
+        text += &format!("    {},{comment}\n", entry(name, node.count, keys));
+    }
+    text.extend(draft.passing.iter().map(|name| format!("    # {name:?},  # it did not run all the time\n")));
+    text += "]\n";
+    for part in [Part::Topic, Part::Service, Part::Action] {
+        let (section, mut lines, mut tables) = (format!("{}s", part.word()), String::new(), String::new());
+        for ((_, name), interface) in draft.interfaces.iter().filter(|((of, _), _)| *of == part) {
+            // Only a steady stream gets limits: no gap may exceed a third of the measurement.
+            let printer = Printer { part, interface, steady: time / 3 };
+            let (keys, transforms) = (printer.keys(name), printer.transforms(name));
+            let line = format!("{name:?} = {}\n", inline(&keys));
+            if line.len() <= MAX_LINE && keys.iter().all(|key| key.1.is_none()) && transforms.is_empty() {
+                lines += &line;
+                continue;
+            }
+            tables += &format!("\n[{section}.{name:?}]\n{}", key_lines(&keys));
+            if !transforms.is_empty() {
+                tables += &format!(
+                    "\n[{section}.{name:?}.transforms]  # the longest gap of each\n{}",
+                    key_lines(&transforms)
+                );
+            }
+        }
+        text += &tables;
+        if !lines.is_empty() {
+            text += &format!("\n[{section}]\n{lines}");
+        }
+    }
+    text
+}
+
+fn key_lines(keys: &[Key]) -> String {
+    let line = |Key(key, measured): &Key| match measured {
+        Some(measured) => format!("{key}  # measured: {measured}\n"),
+        None => format!("{key}\n"),
+    };
+    keys.iter().map(line).collect()
+}
+
+fn inline(keys: &[Key]) -> String {
+    format!("{{ {} }}", Vec::from_iter(keys.iter().map(|key| key.0.as_str())).join(", "))
+}
+
+/// A node in a list: its name, or a table if it has further keys.
+fn entry(name: &str, count: usize, keys: impl IntoIterator<Item = Key>) -> String {
+    let mut all = vec![Key(format!("name = {name:?}"), None)];
+    all.extend((count > 1).then(|| Key(format!("count = {count}"), None)));
+    all.extend(keys);
+    if all.len() == 1 { format!("{name:?}") } else { inline(&all) }
+}
+
+fn array(key: &str, items: &[String]) -> Key {
+    let line = format!("{key} = [{}]", items.join(", "));
+    let lines = || format!("{key} = [\n{}]", String::from_iter(items.iter().map(|item| format!("    {item},\n"))));
+    Key(if line.len() <= MAX_LINE { line } else { lines() }, None)
+}
+
+fn time_limit(key: &str, measured: u64) -> Key {
+    // Add the margin, and round up to a tenth of a second (1e8 ns).
+    let tenths = (measured as f64 / 1e8 * TIME_FACTOR).ceil();
+    Key(format!("{key} = {}", (tenths / 10.0).max(MIN_SECONDS)), Some(latency(measured)))
+}
+
+fn rate_limit(key: &str, measured: f64, factor: f64) -> Key {
+    Key(format!("{key} = {}", rate(measured * factor)), Some(rate(measured)))
+}
+
+struct Printer<'a> {
+    part: Part,
+    interface: &'a InterfaceDraft,
+    /// The longest gap of a steady stream.
+    steady: u64,
+}
+
+impl Printer<'_> {
+    fn is_stream(&self, sent: &Sent) -> bool {
+        self.interface.is_needed && sent.gap <= self.steady && sent.lowest_rate.is_finite()
+    }
+
+    fn keys(&self, name: &str) -> Vec<Key> {
+        let InterfaceDraft { senders, readers, sent, transforms, is_needed } = self.interface;
+        // Each of several senders has its own limits, so that no other one can hide its silence.
+        let has_several = senders.len() > 1;
+        let own_limits = |sent| if has_several { self.sender_limits(sent) } else { Vec::new() };
+        let listed = Vec::from_iter(senders.iter().map(|(node, (count, sent))| entry(node, *count, own_limits(sent))));
+        let mut keys = Vec::new();
+        // Without this key, a topic would need a publisher.
+        keys.extend(
+            (self.part == Part::Topic || !listed.is_empty())
+                .then(|| array(&format!("{}s", self.part.sender()), &listed)),
+        );
+        let listed = Vec::from_iter(readers.iter().map(|(node, it)| entry(node, it.count, self.reader_limit(it))));
+        keys.extend((!listed.is_empty()).then(|| array(&format!("{}s", self.part.reader()), &listed)));
+        if !has_several {
+            keys.extend(self.sender_limits(sent));
+        }
+        let ages = readers.values().filter(|reader| !self.reads_on_demand(reader)).filter_map(|reader| reader.age);
+        keys.extend(ages.max().filter(|_| self.is_stream(sent)).map(|age| time_limit("max-age", age)));
+        if name.ends_with("/tf_static") && *is_needed && !transforms.is_empty() {
+            keys.push(array("transforms", &Vec::from_iter(transforms.keys().map(|name| json!(name).to_string()))));
+        }
+        keys
+    }
+
+    fn sender_limits(&self, sent: &Sent) -> Vec<Key> {
+        let mut keys = Vec::new();
+        if self.is_stream(sent) {
+            keys.push(rate_limit("min-rate", sent.lowest_rate, MIN_RATE_FACTOR));
+            keys.push(rate_limit("max-rate", sent.highest_rate.max(sent.lowest_rate), MAX_RATE_FACTOR));
+            if let [frame] = Vec::from_iter(&sent.frames)[..] {
+                keys.push(Key(format!("frame = {}", json!(frame)), None));
+            }
+            let offset = sent.stamp_offset.filter(|offset| !sent.has_zero_stamp && *offset <= self.steady);
+            keys.extend(offset.map(|offset| time_limit("max-stamp-offset", offset)));
+            keys.push(time_limit("max-gap", sent.gap));
+        } else if sent.is_latched && self.interface.is_needed && self.part == Part::Topic {
+            keys.push(Key("latched = true".into(), None));
+        }
+        keys
+    }
+
+    /// Whether the takes of a reader cannot be checked. Its age may then grow without bound.
+    fn reads_on_demand(&self, reader: &Taken) -> bool {
+        let sent = &self.interface.sent;
+        if self.is_stream(sent) {
+            (reader.skips && reader.lowest_rate < 1.0) || reader.age > Some(self.steady)
+        } else {
+            // A volatile subscription gets a latched message only if it starts first.
+            sent.is_latched && self.interface.is_needed && !reader.gets_latched
+        }
+    }
+
+    fn reader_limit(&self, reader: &Taken) -> Option<Key> {
+        if self.reads_on_demand(reader) {
+            return Some(Key("min-rate = 0".into(), None));
+        }
+        let has_own_rate = reader.skips && self.is_stream(&self.interface.sent);
+        has_own_rate.then(|| rate_limit("min-rate", reader.lowest_rate, MIN_RATE_FACTOR))
+    }
+
+    /// The transforms that are sent periodically. JSON quotes a name as TOML does.
+    fn transforms(&self, name: &str) -> Vec<Key> {
+        let is_checked = self.interface.is_needed && !name.ends_with("/tf_static");
+        let periodic = self.interface.transforms.iter().filter(|(_, gap)| is_checked && **gap <= self.steady);
+        periodic.map(|(name, gap)| time_limit(&json!(name).to_string(), *gap)).collect()
+    }
+}
