@@ -73,7 +73,7 @@ impl Environment {
             DiscoveryRange::Off => "ROS_AUTOMATIC_DISCOVERY_RANGE=OFF turns discovery off".to_owned(),
             DiscoveryRange::Subnet | DiscoveryRange::SystemDefault => return None,
         };
-        Some(format!("{effect}. To reach other computers, start the bridge without it"))
+        Some(format!("{effect}. To reach other computers, start the nodes and the bridge without it"))
     }
 
     /// For the status of an unconnected bridge: a sentence for each setting that could keep peers from connecting.
