@@ -54,6 +54,9 @@ pub(crate) struct MatchedReader {
     cell: KnownCell,
     /// How many samples the ring keeps while the reader has unread ones, including the next sample.
     wanted: u32,
+    /// How many samples a lossless remote reader has not confirmed, including the next one. Its marks cannot show that,
+    /// because some samples of a stream are always in transit. `u64::MAX` for other readers.
+    unconfirmed: u64,
     /// The index of the reader's context in the context table. `context_id` is that context's random ID.
     context: u16,
     pub(crate) context_id: u64,
@@ -120,6 +123,15 @@ impl MatchedReader {
         let table = registry.graph().reader(self.slot.index)?.ack_table();
         let reported = read_by(&self.views.memory(context.peers()), table, key);
         registry.graph().slot_state(self.slot).map(|_| reported.unwrap_or(0).max(self.start))
+    }
+
+    /// Updates `unconfirmed` for a remote reader. It may need samples from before `start`, and it reports a number beyond
+    /// the `head` while it has forgotten the data writer, which it may still take back. Both count as no progress.
+    fn count_unconfirmed(&mut self, context: &Context, info: &WriterInfo, head: u64) {
+        let Some(state) = context.registry().graph().reader(self.slot.index) else { return };
+        let memory = self.views.memory(context.peers());
+        let reported = |key| read_by(&memory, state.ack_table(), key).filter(|last| *last <= head).unwrap_or(0);
+        self.unconfirmed = head + 1 - reported(info.slot.word()).min(reported(arrived_key(info.slot)));
     }
 
     /// How many samples the reader claims, including the next one of `size` bytes.
@@ -259,6 +271,7 @@ impl Readers {
             slot: found.slot,
             cell: KnownCell::new(found.slot.index),
             wanted: 0,
+            unconfirmed: u64::MAX,
             context: found.hot.owner().0,
             context_id,
             joined: found.has_joined(),
@@ -325,6 +338,9 @@ impl Readers {
         let (first_samples, mut in_transit) = self.expected.samples(ring, size, share);
         for reader in self.list.iter_mut().filter(|reader| reader.remote.is_some()) {
             in_transit = in_transit.max(reader.claimed(context, info, ring, size, share));
+            if reader.lossless {
+                reader.count_unconfirmed(context, info, ring.head());
+            }
         }
         facts.awaits_bridge = in_transit > 0;
         facts.awaits_follower = first_samples > 0;
@@ -484,7 +500,9 @@ impl Readers {
     /// Decides how many samples each reader wants, up to `limit`.
     pub(crate) fn decide_wanted(&mut self, facts: &WriterFacts, limit: u32) {
         for reader in &mut self.list {
-            let wanted = retention(facts, &reader.facts).wanted().saturating_add(self.copies.into());
+            let unread = reader.facts.unread.min(reader.unconfirmed);
+            let wanted = retention(facts, &ReaderFacts { unread, ..reader.facts }).wanted();
+            let wanted = wanted.saturating_add(self.copies.into());
             reader.wanted = wanted.min(limit.into()).max(1) as u32;
         }
     }

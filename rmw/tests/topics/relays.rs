@@ -34,6 +34,19 @@ fn a_publisher_keeps_what_has_not_arrived_and_counts_what_is_not_taken() {
 }
 
 #[test]
+fn a_keep_all_publisher_frees_what_is_taken_although_the_relay_never_catches_up() {
+    let domain = domain();
+    let qos = crate::common::queues::keep_all();
+    let publisher = publisher(&node(&context(domain), "near"), "/t", qos);
+    let far = relay(&context(domain), qos);
+    assert_eq!(oldest(&far, send_some(&publisher, 100)), 1);
+    far.0.confirm(far.1.slot, 20, 90);
+    assert_eq!(oldest(&far, send_some(&publisher, 1)), 21);
+    far.0.confirm(far.1.slot, 100, 100);
+    assert_eq!(oldest(&far, send_some(&publisher, 1)), 101);
+}
+
+#[test]
 fn a_new_relay_is_behind_until_it_is_confirmed() {
     let domain = domain();
     let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));
