@@ -5,7 +5,6 @@ import signal
 import statistics
 import time
 from functools import partial
-from pathlib import Path
 from typing import Callable
 
 from support.case import ALONE, case
@@ -14,7 +13,7 @@ from support.target import at_least, at_most
 
 from .dds import Agent, crossed, robot_and_laptop, running_link, start_bridge
 from .network import Host
-from .speed import LATENCY_GOAL, RATE_GOAL, ROWS, Row
+from .speed import LATENCY_GOAL, RATE_GOAL, ROWS, WHOLE_NETWORK, Row
 from .stage import Stage, own_memory
 
 LARGE_ROWS = [Row("round trip of 8 MiB, median µs", 8 << 20), Row("8 MiB, messages/s", 8 << 20, 1)]
@@ -34,23 +33,14 @@ VIEWER_ROUND_TRIP_LIMIT = 600
 #: The messages per second of the role `source`. The other roles send as fast as they can.
 RATE = 1000
 
-#: `compare` turns multicast off, so it needs the addresses of the first host on each of the two links.
-PEERS = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles">
-<participant profile_name="peers" is_default_profile="true"><rtps><builtin><initialPeersList>
-<locator><udpv4><address>10.77.1.1</address></udpv4></locator>
-<locator><udpv4><address>10.77.2.1</address></udpv4></locator>
-</initialPeersList></builtin></rtps></participant></profiles>"""
-
 
 def start_role(stage: Stage, host: Host, role: str, row: Row) -> Process:
     """Starts a role of the benchmark's program `compare`."""
     job = {"rmw": stage.library(host), "domain": stage.domain, "size": row.size, "seconds": stage.options.seconds,
            "count": row.batch, "keep_all": row.batch > 0, "depth": 10, "peers": 1, "rate": RATE, "index": 0,
            "file": "", "python": "", "in_place": False, "events": False, "payload": "Bytes"}
-    profile = Path(stage.options.logs, "peers.xml")
-    profile.write_text(PEERS)
     line = [stage.options.compare, "role", role, json.dumps(job)]
-    return stage.start(host, role, line, {"FASTRTPS_DEFAULT_PROFILES_FILE": str(profile)})
+    return stage.start(host, role, line, WHOLE_NETWORK)
 
 
 def measure(stage: Stage, hosts: tuple[Host, Host], row: Row, figure: str,

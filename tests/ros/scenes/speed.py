@@ -39,6 +39,9 @@ SHALLOW_ROWS = [Row("round trip of 64 B, depth 1, µs", 64, depth=1),
                 Row("round trip of 64 KiB, depth 1", 64 << 10, depth=1),
                 Row("64 B, depth 10, messages/s", 64, 2, 10), Row("64 KiB, depth 10, messages/s", 64 << 10, 2, 10)]
 
+#: By default, `compare` limits its nodes to localhost, and no bridge carries such nodes.
+WHOLE_NETWORK = {"SHOAL_BENCH_DISCOVERY_RANGE": "SUBNET"}
+
 #: The name of each link, its Mbit/s, its round trip in seconds, and its rows.
 LINKS = [("no limit", 0, 0.0, ROWS), ("100 Mbit/s, 10 ms", 100, 0.010, ROWS),
          ("100 Mbit/s, 50 ms", 100, 0.050, SHALLOW_ROWS)]
@@ -90,7 +93,7 @@ def measure(stage: Stage, hosts: tuple[Host, Host], row: Row) -> float:
            "rate": 0, "index": 0, "file": "", "python": "", "in_place": False, "events": False,
            "payload": "Bytes"}
     roles = ("window-sender", "window-receiver") if row.batch else ("ping", "pong")
-    first, second = [stage.start(host, role, [stage.options.compare, "role", role, json.dumps(job)])
+    first, second = [stage.start(host, role, [stage.options.compare, "role", role, json.dumps(job)], WHOLE_NETWORK)
                      for host, role in zip(hosts, roles)]
     first.expect()
     second.expect()
