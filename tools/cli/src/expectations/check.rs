@@ -2,7 +2,7 @@
 //! hold. All times are in ns.
 
 use super::file::{Entries, Entry, Expectations, Id, Interface, Limits, Part};
-use super::reading::{Fault, Reader, Sender};
+use super::reading::{Fault, Node, Reader, Sender};
 use super::window::{Flow, Headers, Series, Window, transforms};
 use crate::diagnosis::finding::{Cause, Finding, wrong};
 use crate::diagnosis::role::Role;
@@ -212,7 +212,12 @@ impl InterfaceCheck<'_> {
     fn traffic(&mut self, all: &[Series<'_, Sender>], readers: &[Series<'_, Reader>]) {
         let interface = self.interface;
         let listed = interface.senders.as_ref().filter(|listed| !listed.0.is_empty());
-        let senders = Vec::from_iter(all.iter().filter(|it| listed.is_none_or(|listed| listed.has(&it.node().name))));
+        // No list can have a node whose name is unknown, such as one of micro-ROS.
+        let counts = |node: &Node| {
+            listed.is_none_or(|listed| listed.has(&node.name))
+                || (node.role == Role::Node && node.lasting_name.is_none())
+        };
+        let senders = Vec::from_iter(all.iter().filter(|sender| counts(sender.node())));
         let flow = Flow::of(self.window, &senders);
         let is_listed = |it: &&Series<'_, Reader>| interface.readers.has(&it.node().name);
         let is_of_robot = |it: &&Series<'_, Reader>| it.node().role == Role::Node || is_listed(it);
@@ -269,7 +274,7 @@ impl InterfaceCheck<'_> {
         }
         let headers = Headers::of(senders);
         if let Some(expected) = &limits.frame
-            && let Some(frame) = headers.frames.iter().find(|frame| *frame != expected)
+            && let Some(frame) = headers.frames.iter().find(|frame| frame.trim() != expected)
         {
             let what = format!("the messages of {name}{from} have the frame \"{frame}\" (frame: \"{expected}\")");
             self.add(&format!("frame{from}"), what);

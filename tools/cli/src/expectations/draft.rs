@@ -28,6 +28,7 @@ pub struct Draft {
     /// The nodes that did not run all the time.
     pub passing: BTreeSet<String>,
     pub interfaces: BTreeMap<Id, InterfaceDraft>,
+    viewers: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -62,6 +63,8 @@ pub struct Taken {
     pub count: usize,
     pub lowest_rate: f64,
     pub skips: bool,
+    /// The longest time from publish to take, without and with the age of the data at the publish.
+    pub wait: Option<u64>,
     pub age: Option<u64>,
     pub gets_latched: bool,
 }
@@ -114,6 +117,9 @@ impl Draft {
     fn of(window: Window<'_>) -> Draft {
         let mut draft = Draft::default();
         for (node, was_inactive) in window.nodes() {
+            if Role::of_name(&node.name) == Role::Viewer {
+                draft.viewers.insert(node.name.clone());
+            }
             // A tf2 listener is a part of the node that has created it.
             if let Some(name) = listed_name(node).filter(|name| !name.contains(TF_LISTENER)) {
                 let entry = draft.nodes.entry(name.clone()).or_default();
@@ -139,6 +145,10 @@ impl Draft {
     }
 
     fn warn(&self) {
+        if !self.viewers.is_empty() {
+            let viewers = list(&Vec::from_iter(self.viewers.iter().cloned()));
+            log::warn!("some nodes subscribe or publish only for a viewer; close {viewers}, and write the file again");
+        }
         if !self.passing.is_empty() {
             let nodes = list(&Vec::from_iter(self.passing.iter().cloned()));
             log::warn!(
@@ -162,7 +172,10 @@ impl InterfaceDraft {
             Part::Topic => !senders.is_empty() || !readers.is_empty(),
             _ => !readers.is_empty() && !all_senders.is_empty(),
         };
-        if !is_used {
+        let nodes = all_senders.iter().map(Series::node).chain(all_readers.iter().map(Series::node));
+        let mut generated = nodes.filter(|node| node.lasting_name.as_ref().is_some_and(|name| name.ends_with('*')));
+        // The next start changes a name below such a node, too.
+        if !is_used || generated.any(|node| id.1.starts_with(&format!("{}/", node.name))) {
             return None;
         }
         let own = Vec::from_iter(all_senders.iter().filter(|sender| sender.node().role == Role::Node));
@@ -241,6 +254,7 @@ impl Taken {
             count: readers.len(),
             lowest_rate: taken as f64 / window.seconds(),
             skips: ((taken + senders.len() as u64) as f64) < FULL_SHARE * flow.count as f64,
+            wait: local().filter_map(|reader| reader.age(&[])).max(),
             age: local().filter_map(|reader| reader.age(senders)).max(),
             gets_latched: local().all(|reader| reader.end.is_latched),
         }
@@ -250,6 +264,7 @@ impl Taken {
         self.count = self.count.min(other.count);
         self.lowest_rate = self.lowest_rate.min(other.lowest_rate);
         self.skips |= other.skips;
+        self.wait = self.wait.max(other.wait);
         self.age = self.age.max(other.age);
     }
 }

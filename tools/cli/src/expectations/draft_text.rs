@@ -91,7 +91,9 @@ fn time_limit(key: &str, measured: u64) -> Key {
 }
 
 fn rate_limit(key: &str, measured: f64, factor: f64) -> Key {
-    Key(format!("{key} = {}", rate(measured * factor)), Some(rate(measured)))
+    // Round to two significant digits.
+    let limit: f64 = format!("{:.1e}", measured * factor).parse().unwrap_or(measured);
+    Key(format!("{key} = {limit}"), Some(rate(measured)))
 }
 
 struct Printer<'a> {
@@ -124,7 +126,9 @@ impl Printer<'_> {
             keys.extend(self.sender_limits(sent));
         }
         let ages = readers.values().filter(|reader| !self.reads_on_demand(reader)).filter_map(|reader| reader.age);
-        keys.extend(ages.max().filter(|_| self.is_stream(sent)).map(|age| time_limit("max-age", age)));
+        keys.extend(
+            ages.max().filter(|age| self.is_stream(sent) && *age <= self.steady).map(|age| time_limit("max-age", age)),
+        );
         if name.ends_with("/tf_static") && *is_needed && !transforms.is_empty() {
             keys.push(array("transforms", &Vec::from_iter(transforms.keys().map(|name| json!(name).to_string()))));
         }
@@ -152,7 +156,7 @@ impl Printer<'_> {
     fn reads_on_demand(&self, reader: &Taken) -> bool {
         let sent = &self.interface.sent;
         if self.is_stream(sent) {
-            (reader.skips && reader.lowest_rate < 1.0) || reader.age > Some(self.steady)
+            (reader.skips && reader.lowest_rate < 1.0) || reader.wait > Some(self.steady)
         } else {
             // A volatile subscription gets a latched message only if it starts first.
             sent.is_latched && self.interface.is_needed && !reader.gets_latched

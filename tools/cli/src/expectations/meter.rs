@@ -71,7 +71,7 @@ impl<'a> Meter<'a> {
         let mut known = std::mem::take(&mut self.senders);
         let senders = domain.into_iter().flat_map(|it| it.all(Kind::Publisher).chain(it.all(Kind::Client)));
         for sender in senders.filter(|sender| id_of(sender.detail).is_some_and(|id| (self.is_wanted)(&id))) {
-            let new = || (sender.detail.clone(), Sends { newest: sender.created(), ..Sends::default() });
+            let new = || (sender.detail.clone(), Sends::new(sender.created()));
             self.senders.insert(sender.detail.gid, known.remove(&sender.detail.gid).unwrap_or_else(new));
         }
         self.poll_senders();

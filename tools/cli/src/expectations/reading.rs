@@ -163,7 +163,10 @@ impl Node {
         // A bridge hides the remote nodes whose names it does not know. It cannot tell who owns a remote tf2 listener.
         let is_visitor =
             if is_hidden { !is_remote || role != Role::Node } else { is_remote && name.contains(TF_LISTENER) };
-        let pattern = name.rsplit_once('_').filter(|_| is_generated(&name, node.pid())).map(|it| format!("{}_*", it.0));
+        // The PID of a remote node is unknown, so any long number may be that PID.
+        let number = name.rsplit('_').next().and_then(|suffix| suffix.parse().ok()).filter(|number| *number >= 1000);
+        let pid = if is_remote { number } else { node.pid() };
+        let pattern = name.rsplit_once('_').filter(|_| is_generated(&name, pid)).map(|it| format!("{}_*", it.0));
         Node {
             lasting_name: (!is_hidden).then(|| pattern.unwrap_or_else(|| name.clone())),
             role: if is_visitor { Role::Viewer } else { role },

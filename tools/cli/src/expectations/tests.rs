@@ -60,7 +60,7 @@ impl Robot {
         let mut reading = Reading { at: now * MS, ..Reading::default() };
         for (number, (name, side)) in senders.chain([("/mapper", reader)]).enumerate() {
             let end = End { gid: Gid([number as u8; 16]), context: 0, node: node(name), is_latched: false, side };
-            reading.nodes.insert((0, number as u32, 0), node(name));
+            reading.nodes.insert((number as u64, 0, 0), node(name));
             reading.ends.entry((Part::Topic, "/scan".into())).or_default().push(end);
         }
         reading
@@ -105,6 +105,12 @@ fn neither_bursts_nor_one_late_message_lower_the_rate() {
     Robot::lidar(bursts).always("[topics.scan]\nmin-rate = 13\nmax-gap = 1.5", "");
     let late = Vec::from_iter((0..900).map(|number| number * 10 + if number == 399 { 9 } else { 0 }));
     Robot::lidar(late).always("[topics.scan]\nmin-rate = 99", "");
+}
+
+#[test]
+fn one_long_interval_of_a_slow_topic_does_not_fail_its_rate() {
+    let times = vec![1, 1000, 2000, 3000, 4000, 5000, 7200, 8200];
+    Robot::lidar(times).always("[topics.scan]\nmin-rate = 0.7\nmax-gap = 6", "");
 }
 
 #[test]

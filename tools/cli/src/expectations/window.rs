@@ -1,8 +1,9 @@
 //! The figures of a *window*, which is a series of at least two readings. Nothing that has ended before its first
-//! reading counts. All times are in ns.
+//! reading counts against the robot. All times are in ns.
 
 use super::file::Id;
 use super::reading::{End, Fault, Node, Reader, Reading, Sender, Side, Transform};
+use super::sends::RATE_MESSAGES;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy)]
@@ -46,13 +47,18 @@ impl<'a> Window<'a> {
         seconds(self.end() - self.start())
     }
 
-    /// The nodes that have run during the whole window, each with whether it was ever not active.
+    /// The nodes that have run during the whole window, each with whether it was ever not active. The nodes of one process
+    /// that have the same name count once, because a launch file's `name` renames all of them.
     pub fn nodes(self) -> Vec<(&'a Node, bool)> {
-        let lasting = self.0[0].nodes.keys().filter_map(|key| {
-            let all: Vec<_> = self.0.iter().map(|reading| reading.nodes.get(key)).collect::<Option<_>>()?;
-            Some((&***all.last()?, all.iter().any(|node| node.is_inactive)))
-        });
-        lasting.collect()
+        let mut lasting = BTreeMap::new();
+        for (key @ (context, slot, _), node) in &self.0[0].nodes {
+            if let Some(all) = self.0.iter().map(|reading| reading.nodes.get(key)).collect::<Option<Vec<_>>>() {
+                // All remote nodes have the context of their bridge.
+                let instance = (&node.name, context, node.is_remote.then_some(slot));
+                lasting.insert(instance, (&**node, all.iter().any(|node| node.is_inactive)));
+            }
+        }
+        lasting.into_values().collect()
     }
 
     pub fn interfaces(self) -> impl Iterator<Item = &'a Id> {
@@ -126,6 +132,9 @@ impl Flow {
             };
             // The better of two readings counts, because one in the middle of a burst has only a part of that burst.
             let until_newest = sender.all.iter().rev().take(2).map(rate_until).fold(0.0, f64::max);
+            // A few messages may be unevenly spaced, so earlier ones can show that the rate is high enough.
+            let is_rare = (1..RATE_MESSAGES as u64).contains(&count);
+            let until_newest = until_newest.max(if is_rare { last.recent_rate() } else { 0.0 });
             let until_now = (count + 1) as f64 / seconds(window.end().saturating_sub(first.newest));
             flow.count += count;
             flow.has_sent = true;
