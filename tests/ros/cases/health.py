@@ -8,8 +8,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 from robots.judge import LATE, STUCK
-from robots.plan import (CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, VIEWERS, Robot, add_mistakes, draw_robot,
-                         with_fault)
+from robots.plan import (
+    CUTTING_FAULTS,
+    REMOTE_FAULTS,
+    STARTUP_FAULTS,
+    VIEWERS,
+    Robot,
+    add_mistakes,
+    draw_robot,
+    with_fault,
+)
 from robots.running import RunningRobot
 from robots.times import SECOND
 from support.case import IS_LONG, Trial, case

@@ -131,10 +131,11 @@ def mutate_each(robots: list[MutatedRobot], counts: collections.Counter[str]) ->
 
 
 def mutate_robots(t: Trial, count: int, has_remote_computer: bool) -> None:
-    """The seed is that of the first robot."""
+    """The seed is that of the first robot. Unless one is given, each short run tries the same mutations."""
+    first = t.seed if IS_LONG or "SHOAL_TEST_SEED" in os.environ else 1
     counts: collections.Counter[str] = collections.Counter()
     for batch in t.rounds(count // BATCH) if IS_LONG else [0]:
-        seeds = range(t.seed + batch * BATCH, t.seed + (batch + 1) * BATCH)
+        seeds = range(first + batch * BATCH, first + (batch + 1) * BATCH)
         robots = [MutatedRobot(t, seed, has_remote_computer, None if IS_LONG else SAMPLE) for seed in seeds]
         at_once(MutatedRobot.write_file, robots)
         while active := [robot for robot in robots if robot.left]:

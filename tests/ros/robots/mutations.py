@@ -67,6 +67,12 @@ def of_input(end: Input) -> Iterator[tuple[str, list[Input]]]:
     yield "changes the type of", [replace(end, kind=Twist if end.kind is Image else Image)]
 
 
+def with_field(node: Node, field: str, value: object) -> Node:
+    plan = copy.deepcopy(node)
+    setattr(plan, field, value)
+    return plan
+
+
 def of_endpoints(node: Node) -> Iterator[tuple[str, Node]]:
     for index, output in enumerate(node.outputs):
         for verb, new in of_output(output):
@@ -83,14 +89,14 @@ def of_endpoints(node: Node) -> Iterator[tuple[str, Node]]:
         for name in getattr(node, field):
             others = [other for other in getattr(node, field) if other != name]
             for verb, names in (("removes", []), ("renames", [f"{name}_2"]), ("doubles", [name, name])):
-                yield f"{verb} the server of {name}", replace(node, **{field: others + names})
+                yield f"{verb} the server of {name}", with_field(node, field, others + names)
             yield f"delays the server of {name}", replace(node, service_seconds=SLOW_CALLBACK)
     for field in ("calls", "goals"):
         for name, hertz in getattr(node, field).items():
             rest = {other: rate for other, rate in getattr(node, field).items() if other != name}
             for verb, rates in (("removes", {}), ("renames", {f"{name}_2": hertz}), ("silences", {name: 0}),
                                 ("doubles", {name: 2 * hertz}), ("delays", {name: SLOW_RATE * hertz})):
-                yield f"{verb} the client of {name}", replace(node, **{field: rest | rates})
+                yield f"{verb} the client of {name}", with_field(node, field, rest | rates)
 
 
 def mutations(robot: Robot) -> Iterator[Mutation]:

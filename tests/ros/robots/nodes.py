@@ -97,14 +97,16 @@ class RunningNode:
             self.repeat(hertz, self.send_goal, name)
 
     def repeat(self, hertz: float, work: Callable[[str], None], name: str) -> None:
+        if not hertz:
+            return
+        due = time.monotonic() + 1 / hertz
+
         def tick() -> None:
             nonlocal due
             self.receipts.add_delay(time.monotonic() - due)
             due = time.monotonic() + 1 / hertz
             work(name)
-        if hertz:
-            due = time.monotonic() + 1 / hertz
-            self.node.create_timer(1 / hertz, tick)
+        self.node.create_timer(1 / hertz, tick)
 
     def execute(self, name: str, goal: Any) -> Fibonacci.Result:
         self.receipts.add(name, "goal")
