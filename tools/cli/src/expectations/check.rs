@@ -359,7 +359,7 @@ fn wrong_flow(limits: &Limits, flow: &Flow, noun: &str, from: &str) -> Option<(&
     } else if !flow.has_sent && (limits.max_gap.is_some() || limits.min_rate.is_some()) {
         Some(("max-gap", format!("has had no {noun}{from} yet")))
     } else if let Some(limit) = limits.min_rate.filter(|limit| best_rate < *limit) {
-        Some(("min-rate", format!("{} (min-rate: {limit})", per_second(flow.rate.min(best_rate)))))
+        Some(("min-rate", format!("{} (min-rate: {limit})", per_second(if flow.count > 0 { best_rate } else { 0.0 }))))
     } else {
         let limit = limits.max_rate.filter(|limit| flow.rate > *limit)?;
         Some(("max-rate", format!("{} (max-rate: {limit})", per_second(flow.rate))))

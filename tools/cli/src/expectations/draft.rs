@@ -1,23 +1,14 @@
-//! `doctor --write-expectations`: measures the wiring of a healthy robot, and the worst figures of all its windows.
+//! The wiring of a healthy robot, and the worst figures of all its windows.
 //!
 //! The draft has only what was there all the time, and nothing of viewers and tools. All times are in ns.
 
-use super::check::check;
-use super::draft_text::text;
 use super::file::{Id, Part};
-use super::meter::Meter;
 use super::reading::{Node, Reader, Sender};
-use super::syntax::parse;
 use super::window::{Flow, Headers, Series, Window, transforms};
-use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::TF_LISTENER;
 use crate::diagnosis::role::Role;
 use crate::format::list;
-use crate::place;
-use crate::problem::Problem;
-use shoal_rmw::action_names::is_of_action;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 /// A reader that takes less than this share of the messages in some window gets its own rate.
 const FULL_SHARE: f64 = 0.9;
@@ -69,29 +60,6 @@ pub struct Taken {
     pub gets_latched: bool,
 }
 
-/// Watches the robot in the domain that `place` selects for this long, and returns the text of the file.
-pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
-    // Fails with the reason if the domain cannot be read.
-    place.observe()?;
-    let is_wanted = |(part, name): &Id| *part != Part::Topic || !(is_builtin(name) || is_of_action(name));
-    let mut meter = Meter::new(place, is_wanted)?;
-    let mut window = meter.next_window()?;
-    let (start, mut draft) = (window.start(), Draft::of(window));
-    while window.end() - start < time.as_nanos() as u64 {
-        window = meter.next_window()?;
-        draft.add(Draft::of(window), window.end() - start);
-    }
-    if draft.nodes.is_empty() {
-        return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
-    }
-    draft.warn();
-    let text = text(&draft, window.end() - start);
-    for fault in check(&parse(&text).map_err(Problem::Usage)?, window).violations.values() {
-        log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
-    }
-    Ok(text)
-}
-
 /// The name under which the file lists a node.
 fn listed_name(node: &Node) -> Option<&String> {
     node.lasting_name.as_ref().filter(|_| node.role == Role::Node)
@@ -114,7 +82,7 @@ fn intersect<K: Ord, T>(map: &mut BTreeMap<K, T>, mut other: BTreeMap<K, T>, com
 }
 
 impl Draft {
-    fn of(window: Window<'_>) -> Draft {
+    pub fn of(window: Window<'_>) -> Draft {
         let mut draft = Draft::default();
         for (node, was_inactive) in window.nodes() {
             if Role::of_name(&node.name) == Role::Viewer {
@@ -134,7 +102,7 @@ impl Draft {
     }
 
     /// Adds the draft of a window that ends `elapsed` after the start of the first.
-    fn add(&mut self, other: Draft, elapsed: u64) {
+    pub fn add(&mut self, other: Draft, elapsed: u64) {
         let (known, new) = (BTreeSet::from_iter(self.nodes.keys()), BTreeSet::from_iter(other.nodes.keys()));
         self.passing.extend(known.symmetric_difference(&new).map(|name| (*name).clone()));
         intersect(&mut self.nodes, other.nodes, |node, other| {
@@ -144,7 +112,7 @@ impl Draft {
         intersect(&mut self.interfaces, other.interfaces, |interface, other| interface.add(other, elapsed));
     }
 
-    fn warn(&self) {
+    pub fn warn(&self) {
         if !self.viewers.is_empty() {
             let viewers = list(&Vec::from_iter(self.viewers.iter().cloned()));
             log::warn!("some nodes subscribe or publish only for a viewer; close {viewers}, and write the file again");

@@ -1,10 +1,18 @@
-//! Turns a [`Draft`] into the text of a file, with loose limits. A stream gets a table, and any other interface one
-//! line. All times are in ns.
+//! `doctor --write-expectations`: measures a [`Draft`], and turns it into the text of a file with loose limits. A stream
+//! gets a table, and any other interface one line. All times are in ns.
 
+use super::check::check;
 use super::draft::{Draft, InterfaceDraft, Sent, Taken};
-use super::file::Part;
+use super::file::{Id, Part};
+use super::meter::Meter;
+use super::syntax::parse;
+use crate::diagnosis::names::is_builtin;
 use crate::format::{latency, rate, span};
+use crate::place;
+use crate::problem::Problem;
 use serde_json::json;
+use shoal_rmw::action_names::is_of_action;
+use std::time::Duration;
 
 /// Margins for a busier computer: `min-rate` and `max-rate` are these multiples of the lowest and the highest rate.
 /// Time limits are this multiple of the longest time, but at least `MIN_SECONDS`.
@@ -18,8 +26,31 @@ const MAX_LINE: usize = 120;
 /// A key with its value, and the measured figure.
 struct Key(String, Option<String>);
 
+/// Watches the robot in the domain that `place` selects for this long, and returns the text of the file.
+pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
+    // Fails with the reason if the domain cannot be read.
+    place.observe()?;
+    let is_wanted = |(part, name): &Id| *part != Part::Topic || !(is_builtin(name) || is_of_action(name));
+    let mut meter = Meter::new(place, is_wanted)?;
+    let mut window = meter.next_window()?;
+    let (start, mut draft) = (window.start(), Draft::of(window));
+    while window.end() - start < time.as_nanos() as u64 {
+        window = meter.next_window()?;
+        draft.add(Draft::of(window), window.end() - start);
+    }
+    if draft.nodes.is_empty() {
+        return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
+    }
+    draft.warn();
+    let text = text(&draft, window.end() - start);
+    for fault in check(&parse(&text).map_err(Problem::Usage)?, window).violations.values() {
+        log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
+    }
+    Ok(text)
+}
+
 /// The text for a measurement that has lasted for `time`.
-pub fn text(draft: &Draft, time: u64) -> String {
+fn text(draft: &Draft, time: u64) -> String {
     let mut text = format!(
         "# Measured for {}. Delete the nodes that run on demand, and the rates and gaps of such topics.\nnodes = [\n",
         span(time)

@@ -13,10 +13,7 @@
 //! "/save_map" = { servers = ["/mapper"] }
 //! ```
 
-use crate::problem::Problem;
-use shoal_rmw::tools::read_text;
 use std::collections::BTreeMap;
-use std::path::Path;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Part {
@@ -116,11 +113,6 @@ impl Entries {
 }
 
 impl Expectations {
-    pub fn read(path: &Path) -> Result<Expectations, Problem> {
-        let text = read_text(path).map_err(|source| Problem::Read { path: path.to_owned(), source })?;
-        super::syntax::parse(&text).map_err(|error| Problem::Usage(format!("{}: {error}", path.display())))
-    }
-
     /// The nodes and the interfaces.
     pub fn ids(&self) -> impl Iterator<Item = Id> {
         self.nodes.0.keys().map(|name| (Part::Node, name.clone())).chain(self.interfaces.keys().cloned())

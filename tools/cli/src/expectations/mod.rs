@@ -2,17 +2,17 @@
 //!
 //! Start at `file`, which has the robot's wiring and its limits. `meter` measures the domain without joining it, and
 //! keeps each measurement as a `reading`. The readings of the last seconds are a `window`. `check` is a pure function of
-//! the file and a window, and `draft` writes a first file from the windows of a healthy robot.
+//! the file and a window, and `draft` and `draft_text` write a first file from the windows of a healthy robot.
 
 pub mod check;
-pub mod draft;
-mod draft_text;
+mod draft;
+pub mod draft_text;
 pub mod file;
 pub mod meter;
 mod reading;
 pub mod reports;
 mod sends;
-mod syntax;
+pub mod syntax;
 #[cfg(test)]
 mod tests;
 mod window;

@@ -1,12 +1,14 @@
 //! Parses and validates the TOML text of the [expectations](super::file).
 
 use super::file::{Entries, Entry, Expectations, Interface, Limits, Part, transform_name};
+use crate::problem::Problem;
 use crate::seconds::seconds;
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-use shoal_rmw::tools::{toml_error, toml_name};
+use shoal_rmw::tools::{read_text, toml_error, toml_name};
 use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The keys that each kind of table may have.
 const TOPIC: &str =
@@ -91,6 +93,11 @@ fn node_name<E: Error>(text: &str) -> Result<String, E> {
         Some(start) => Ok(toml_name(StrDeserializer::<E>::new(start))? + "_*"),
         None => toml_name(StrDeserializer::new(text)),
     }
+}
+
+pub fn read(path: &Path) -> Result<Expectations, Problem> {
+    let text = read_text(path).map_err(|source| Problem::Read { path: path.to_owned(), source })?;
+    parse(&text).map_err(|error| Problem::Usage(format!("{}: {error}", path.display())))
 }
 
 pub fn parse(text: &str) -> Result<Expectations, String> {

@@ -293,7 +293,7 @@ fn transforms_that_do_not_form_one_tree_are_named() {
     for (plan, words) in [
         ("b; tf /tf_static base laser", None),
         ("b; tf /tf_static base camera", Some("/lidar publishes /scan in the frame laser, which no transform has")),
-        ("b; tf /tf_static body laser", Some("separate trees, with the roots body and odom")),
+        ("b; tf /tf_static body laser", Some("frame laser, whose tree begins at body, and is not connected to odom")),
         ("b; tf /tf_static base laser; tf /tf_static base laser w=-1", None),
         ("b; tf /tf_static base laser; tf /tf_static base laser x=0.4", Some("the frame laser has several sources")),
         ("b; tf /tf_static base laser; tf /tf_static map laser", Some("/b (base -> laser) and /b (map -> laser)")),

@@ -87,7 +87,7 @@ impl Checker<'_> {
 }
 
 pub fn run(place: &place::Options, file: &Path, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
-    let expectations = Expectations::read(file)?;
+    let expectations = crate::expectations::syntax::read(file)?;
     let meter = Meter::new(place, |id| expectations.interfaces.contains_key(id))?;
     let mut checker = Checker { expectations: &expectations, meter, started: Instant::now() };
     let mut report = checker.next()?;

@@ -14,7 +14,7 @@ use crate::diagnosis::cause::isolation::has_nodes;
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::observe::{Host, WINDOW};
 use crate::diagnosis::space::full;
-use crate::expectations::draft::draft;
+use crate::expectations::draft_text::draft;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds::seconds;

@@ -231,8 +231,9 @@ impl Call {
 fn dominant_work_of_client(client: Endpoint<'_>, received: &Received, waited: Option<u64>) -> Option<DominantWork> {
     let work = match waited {
         Some(waited) => dominant_work(client, client.domain.now() - waited, waited),
-        None if received.taken > 0 => dominant_work(client, received.stats.newest_taken, received.stats.last_age),
-        None => None,
+        // Short work of the present does not explain a wait that has ended before the measurement.
+        None => dominant_work(client, received.stats.newest_taken, received.stats.last_age)
+            .filter(|work| received.taken > 0 || work.longest >= received.stats.last_age / 2),
     };
     let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
     // Unattributed work that still runs proves nothing: after a time-out, a program may stop spinning for good.
