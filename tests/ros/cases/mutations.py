@@ -5,7 +5,7 @@ import json
 import os
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import TypeVar
 
@@ -19,6 +19,7 @@ from robots.times import SECOND
 from support.case import IS_LONG, Trial, case
 from support.timing import poll, wait
 
+A = TypeVar("A")
 T = TypeVar("T")
 
 #: So many robots run at the same time.
@@ -41,26 +42,29 @@ class MutatedRobot:
     def __init__(self, t: Trial, seed: int, has_remote_computer: bool, sample: int | None) -> None:
         self.t = t
         self.seed = seed
-        self.file = Path(t.work, f"robot-{seed}.toml")
         self.log = Path(t.work, f"receipts-{seed}")
         robot = draw_wired_robot(seed, has_remote_computer)
         self.running = RunningRobot(t, seed, robot, {VARIABLE: str(self.log)})
+        # No computer sees the messages between two nodes of another one, so each has its own file.
+        folders = [self.running.folder, self.running.remote_folder] if robot.link else [self.running.folder]
+        self.files = {folder: Path(t.work, f"{Path(folder).name}.toml") for folder in folders}
         every = list(mutations(robot))
         self.left = collections.deque(random.Random(seed).sample(every, sample) if sample else every)
         self.misses = 0
         self.healthy_endpoints = 0
 
     def endpoints(self) -> int:
-        return len(json.loads(self.running.ask("ls", "--json").text)["endpoints"])
+        return sum(len(json.loads(self.running.ask("ls", "--json", folder=it).text)["endpoints"]) for it in self.files)
 
     def receipts(self, said: Said) -> Receipts:
         return Receipts.read(self.log, said.run.begin / SECOND, said.run.end / SECOND, VIEWERS)
 
     def write_file(self) -> None:
-        said = poll(lambda: self.running.ask("doctor", "--write-expectations", "4"),
-                    lambda said: self.receipts(said).longest_delay < MAX_DELAY_IN_DRAFT)
-        print(f"robot {self.seed}:\n{said.text}", flush=True)
-        self.file.write_text(said.text, encoding="utf-8")
+        for folder, file in self.files.items():
+            said = poll(lambda: self.running.ask("doctor", "--write-expectations", "4", folder=folder),
+                        lambda said: self.receipts(said).longest_delay < MAX_DELAY_IN_DRAFT)
+            print(f"robot {self.seed}:\n{said.text}", flush=True)
+            file.write_text(said.text, encoding="utf-8")
         self.healthy_endpoints = self.endpoints()
 
     def replace(self, name: str, plans: list[Node]) -> None:
@@ -77,7 +81,8 @@ class MutatedRobot:
 
     def check(self) -> tuple[Said, Receipts]:
         time.sleep(SETTLING)
-        said = self.running.ask("doctor", "--expect", str(self.file))
+        answers = at_once(lambda it: self.running.ask("doctor", "--expect", str(self.files[it]), folder=it), self.files)
+        said = max(answers, key=lambda answer: answer.status)
         return said, self.receipts(said)
 
     def check_healthy(self) -> tuple[Receipts, int]:
@@ -111,9 +116,9 @@ class MutatedRobot:
         return "found" if changes else "without an effect"
 
 
-def at_once(work: Callable[[MutatedRobot], T], robots: list[MutatedRobot]) -> list[T]:
-    with concurrent.futures.ThreadPoolExecutor(len(robots)) as pool:
-        return list(pool.map(work, robots))
+def at_once(work: Callable[[A], T], arguments: Collection[A]) -> list[T]:
+    with concurrent.futures.ThreadPoolExecutor(len(arguments)) as pool:
+        return list(pool.map(work, arguments))
 
 
 def mutate_each(robots: list[MutatedRobot], counts: collections.Counter[str]) -> None:

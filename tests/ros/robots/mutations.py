@@ -30,6 +30,9 @@ def draw_wired_robot(seed: int, has_remote_computer: bool) -> Robot:
     robot.nodes.pop("set_pose", None)
     if "camera" in robot.nodes:
         robot.nodes["camera"].outputs[0].limit = 0
+    if "sequencer" in robot.nodes:
+        # It would wait for ever for a call whose server the test has killed.
+        robot.nodes["sequencer"].waits_for_responses = False
     draw = random.Random(f"wiring {seed}")
     if draw.random() < 0.7:
         robot.add("map_server", Output("/map", PoseArray, frame="map", is_latched=True))
