@@ -155,7 +155,7 @@ impl InterfaceCheck<'_> {
         {
             self.add("publishers", format!("no node publishes {name}"));
         } else if let Some(listed) = &interface.senders {
-            // A node may create more clients, and more tf2 listeners, as it needs them.
+            // A node may create more clients as it needs them. The same holds for tf2 listeners below.
             self.counts(listed, senders, part.sender(), |_| *part != Part::Topic);
             let has_sent = |it: &&Series<'_, Sender>| {
                 it.within().any(|sender| !sender.sends.periods.is_empty())
