@@ -268,7 +268,7 @@ fn a_key_that_is_taken_costs_only_a_segment_number() {
     in_docker(|| {
         let node = process(DOMAIN);
         let map = publisher(&node, "/map", latched(1));
-        // The key as formats.md describes it.
+        // The key as `system_v` computes it.
         let name = format!("{:016x}.0", node.context().id());
         let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
         let key = (0xd500_0000 | (hash ^ hash >> 24) & 0x00ff_ffff).cast_signed();

@@ -59,7 +59,7 @@ struct Cli {
     /// The directory that holds all domains (default: SHOAL_DIR, or /dev/shm)
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// A TOML file with the options below, such as: connect = ["laptop:7447"]. It cannot have --dds, --status, --json
+    /// A TOML file with the options below, such as: allow = ["/scan"]. It cannot have --dds, --status, --json
     /// or --quiet. Relative paths start at its folder. The command line overrides the file, and adds to its lists
     #[arg(long, short, value_name = "FILE")]
     config: Option<PathBuf>,

@@ -24,8 +24,6 @@ const DEFAULT_CACHE_BYTES: u64 = 100 << 20;
 #[command(after_help = "It ends with Ctrl-C, SIGTERM or SIGHUP, and closes the bag. SIGUSR1 writes a snapshot or \
                         saves the black box, SIGUSR2 pauses or resumes. The services of rosbag2 work, too, as in /rosbag2_recorder/pause.")]
 pub struct Options {
-    #[command(flatten)]
-    choice: Choice,
     /// The folder of the bag, which must be new or empty (default: rosbag2_ with the date and time)
     #[arg(long, short, value_name = "DIR")]
     output: Option<PathBuf>,
@@ -109,6 +107,8 @@ pub struct Options {
     /// As in `ros2 bag`. From warn on, this is --quiet
     #[arg(long, value_enum, value_name = "LEVEL")]
     log_level: Option<LogLevel>,
+    #[command(flatten)]
+    choice: Choice,
     #[command(flatten)]
     ros2_options: CompatArgs<Ros2Options>,
     #[command(flatten)]
@@ -402,7 +402,7 @@ struct Storage {
     #[arg(long, value_name = "PRESET", value_parser = ["none", "fastwrite", "zstd_fast", "zstd_small"])]
     storage_preset_profile: Option<String>,
     /// As in `ros2 bag`. Only mcap is written
-    #[arg(long, short, value_enum)]
+    #[arg(long, short, value_enum, hide_possible_values = true)]
     storage: Option<StorageId>,
     /// As in `ros2 bag`. Only cdr is written
     #[arg(long, short = 'f', value_name = "FORMAT")]
