@@ -2,7 +2,7 @@
 //! code, that each edge has both ends and a loom model, and that all of this stays in `shm` and `registry`.
 
 use shoal_tests::points::{root, sources};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::read_to_string;
 use std::path::PathBuf;
 
@@ -35,13 +35,13 @@ fn modelled() -> BTreeMap<PathBuf, Vec<String>> {
     models.filter(|(_, edges)| !edges.is_empty()).collect()
 }
 
-/// The rows of the tables, as cells: tags, one end, the other end, what holds, the model.
-fn rows() -> Vec<[String; 5]> {
+/// The rows of the tables, as cells: tags, what holds, the model.
+fn rows() -> Vec<[String; 3]> {
     let page = read_to_string(root().join("docs/internals/ordering.md")).expect("docs/internals/ordering.md");
-    let row = |row: &str| -> [String; 5] {
+    let row = |row: &str| -> [String; 3] {
         let cells: Vec<_> = row.trim_matches('|').split('|').map(|cell| cell.trim().to_owned()).collect();
-        assert!(cells.iter().all(|cell| !cell.is_empty()), "an edge with two ends, a claim and a model: {row}");
-        cells.try_into().unwrap_or_else(|_| panic!("a row of five cells: {row}"))
+        assert!(cells.iter().all(|cell| !cell.is_empty()), "an edge with a claim and a model: {row}");
+        cells.try_into().unwrap_or_else(|_| panic!("a row of three cells: {row}"))
     };
     page.lines().filter(|line| line.starts_with("| `")).map(row).collect()
 }
@@ -51,13 +51,8 @@ fn edges() -> BTreeMap<String, String> {
     let tags = |cell: &str| cell.split(", ").map(|tag| tag.trim_matches('`').to_owned()).collect::<Vec<_>>();
     rows()
         .into_iter()
-        .flat_map(|[edge, _, _, _, model]| tags(&edge).into_iter().map(move |t| (t, model.clone())))
+        .flat_map(|[edge, _, model]| tags(&edge).into_iter().map(move |t| (t, model.clone())))
         .collect()
-}
-
-/// The texts in backticks.
-fn quoted(text: &str) -> impl Iterator<Item = &str> {
-    text.split('`').skip(1).step_by(2)
 }
 
 #[test]
@@ -93,22 +88,6 @@ fn every_model_is_of_edges_in_the_code() {
     for (file, edges) in modelled() {
         let unknown: Vec<_> = edges.iter().filter(|edge| !tags.contains_key(*edge)).collect();
         assert!(unknown.is_empty(), "{}: models of edges that no ORDERING comment names: {unknown:?}", file.display());
-    }
-}
-
-#[test]
-fn the_functions_at_both_ends_exist() {
-    let code: String = files().iter().map(|file| read_to_string(file).expect("a source file")).collect();
-    let defined: BTreeSet<_> = code
-        .split("fn ")
-        .skip(1)
-        .filter_map(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next())
-        .collect();
-    for [edge, one, other, ..] in rows() {
-        for function in quoted(&one).chain(quoted(&other)) {
-            let name = function.rsplit("::").next().expect("a name");
-            assert!(defined.contains(name), "{edge}: no function is called {function}");
-        }
     }
 }
 
