@@ -15,7 +15,7 @@
 pub use crate::domain::matching::{
     TypeUser, advice_on_changed_type, changed_fields, ignores_own_context, is_lossless, kept, remote_identity,
 };
-pub use crate::domain::memory::peer_mappings::{PeerMemory, Peers};
+pub use crate::domain::memory::peer_mappings::{AllViews, PeerMemory, Peers};
 pub use crate::domain::neighbours;
 pub use crate::domain::notes::read_note;
 pub use crate::domain::place::{DomainLocation, DomainName, domain_id};

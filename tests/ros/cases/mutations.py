@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from robots import nodes
 from robots.judge import Said
-from robots.mutations import Mutation, draw_wired_robot, mutations
+from robots.mutations import Mutation, draw_wired_robot, mutations, renamed
 from robots.plan import VIEWERS, Node
 from robots.receipts import LATE, VARIABLE, Receipts
 from robots.running import RunningRobot
@@ -25,8 +25,8 @@ T = TypeVar("T")
 #: So many robots run at the same time.
 BATCH = 4 if IS_LONG else 1
 
-#: A short run tries so many mutations of one robot.
-SAMPLE = int(os.environ.get("SHOAL_TEST_MUTATIONS", 5))
+#: A run tries at most so many of a robot's mutations. A robot has up to about 450, and each takes seven seconds.
+SAMPLE = int(os.environ.get("SHOAL_TEST_MUTATIONS", 60 if IS_LONG else 5))
 
 #: The seconds after a start in which the slowest stream has had its first message. A window begins with that message.
 SETTLING = 1.0
@@ -37,9 +37,12 @@ MAX_DELAY_IN_DRAFT = 0.3
 #: A mutation is missed if the check passes it so often. A delay of the machine also changes what the nodes receive.
 ATTEMPTS = 3
 
+#: What a viewer receives does not count, whatever its name is.
+ALL_VIEWERS = VIEWERS | {renamed(name) for name in VIEWERS}
+
 
 class MutatedRobot:
-    def __init__(self, t: Trial, seed: int, has_remote_computer: bool, sample: int | None) -> None:
+    def __init__(self, t: Trial, seed: int, has_remote_computer: bool) -> None:
         self.t = t
         self.seed = seed
         self.log = Path(t.work, f"receipts-{seed}")
@@ -49,7 +52,7 @@ class MutatedRobot:
         folders = [self.running.folder, self.running.remote_folder] if robot.link else [self.running.folder]
         self.files = {folder: Path(t.work, f"{Path(folder).name}.toml") for folder in folders}
         every = list(mutations(robot))
-        self.left = collections.deque(random.Random(seed).sample(every, sample) if sample else every)
+        self.left = collections.deque(random.Random(seed).sample(every, min(SAMPLE, len(every))))
         self.misses = 0
         self.healthy_endpoints = 0
 
@@ -57,7 +60,7 @@ class MutatedRobot:
         return sum(len(json.loads(self.running.ask("ls", "--json", folder=it).text)["endpoints"]) for it in self.files)
 
     def receipts(self, said: Said) -> Receipts:
-        return Receipts.read(self.log, said.run.begin / SECOND, said.run.end / SECOND, VIEWERS)
+        return Receipts.read(self.log, said.run.begin / SECOND, said.run.end / SECOND, ALL_VIEWERS)
 
     def write_file(self) -> None:
         for folder, file in self.files.items():
@@ -94,7 +97,7 @@ class MutatedRobot:
         wait(lambda: self.endpoints() != self.healthy_endpoints and f"robot {self.seed} has other endpoints")
         results: list[tuple[Said, Receipts]] = []
         poll(check_again, lambda said: said.status == 0)
-        records = Receipts.read(self.log, 0, time.monotonic(), VIEWERS)
+        records = Receipts.read(self.log, 0, time.monotonic(), ALL_VIEWERS)
         for said, _ in results[:-1]:
             was_delayed = records.longest_delay >= LATE or records.complete_at > said.run.begin / SECOND - LATE
             self.t.check(was_delayed, f"robot {self.seed} is healthy again, and fails: {said.words()}")
@@ -141,7 +144,7 @@ def mutate_robots(t: Trial, count: int, has_remote_computer: bool) -> None:
     counts: collections.Counter[str] = collections.Counter()
     for batch in t.rounds(count // BATCH) if IS_LONG else [0]:
         seeds = range(first + batch * BATCH, first + (batch + 1) * BATCH)
-        robots = [MutatedRobot(t, seed, has_remote_computer, None if IS_LONG else SAMPLE) for seed in seeds]
+        robots = [MutatedRobot(t, seed, has_remote_computer) for seed in seeds]
         at_once(MutatedRobot.write_file, robots)
         while active := [robot for robot in robots if robot.left]:
             mutate_each(active, counts)
@@ -150,11 +153,11 @@ def mutate_robots(t: Trial, count: int, has_remote_computer: bool) -> None:
     t.note(", ".join(f"{count} {outcome}" for outcome, count in sorted(counts.items())))
 
 
-@case(cores=0.4 * BATCH, limit=8 * 3600 if IS_LONG else 600)
+@case(cores=0.4 * BATCH, limit=3 * 3600 if IS_LONG else 600)
 def the_written_check_fails_for_each_mutation_that_changes_what_a_node_receives(t: Trial) -> None:
     mutate_robots(t, 40, has_remote_computer=False)
 
 
-@case(cores=0.4 * BATCH, limit=4 * 3600 if IS_LONG else 600, interop=True)
+@case(cores=0.4 * BATCH, limit=3600 if IS_LONG else 600, interop=True)
 def the_written_check_fails_for_the_mutations_of_a_robot_with_a_remote_computer(t: Trial) -> None:
     mutate_robots(t, 12, has_remote_computer=True)

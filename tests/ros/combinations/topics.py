@@ -246,8 +246,11 @@ class TopicRun:
         """The publisher was closed in order. The stock `ros2 topic pub --once` and `--times` deliver a few messages and
         end in the same way, with success. So a few messages are no evidence of a fault, but an ended stream is."""
         has_few = 0 < len(self.reader.arrivals()) < STREAM_MESSAGES and not self.combination.is_tool
-        self.verdicts.expect(host, DO_NOT_ARRIVE, "the publisher has ended",
-                             by_cause={"ended": ("cannot-tell",)} if has_few else None)
+        causes: dict[str, tuple[str, ...]] = {"ended": ("cannot-tell",)}
+        if self.combination.size == "over-quota":
+            # By law 8, `shoal why` reports the refused message, once the bridge has written its status.
+            causes["quota"] = ("partly",)
+        self.verdicts.expect(host, DO_NOT_ARRIVE, "the publisher has ended", by_cause=causes if has_few else None)
 
     def _check_verdict(self) -> None:
         """All has settled. In two of three combinations, a tool watches the topic beside the reader."""

@@ -43,6 +43,8 @@ def draw_wired_robot(seed: int, has_remote_computer: bool) -> Robot:
     if draw.random() < 0.5:
         robot.add("navigator").actions.append("/navigate")
         robot.add("mission").goals["/navigate"] = 3
+    for node in robot.nodes.values():
+        node.is_lean = True
     return robot
 
 
@@ -102,10 +104,14 @@ def of_endpoints(node: Node) -> Iterator[tuple[str, Node]]:
                 yield f"{verb} the client of {name}", with_field(node, field, rest | rates)
 
 
+def renamed(node: str) -> str:
+    return f"other_{node}"
+
+
 def mutations(robot: Robot) -> Iterator[Mutation]:
     for name, node in robot.nodes.items():
         yield Mutation("removes the node", name, [])
-        yield Mutation("renames the node", name, [replace(node, name=f"other_{name}")])
+        yield Mutation("renames the node", name, [replace(node, name=renamed(name))])
         yield Mutation("doubles the node", name, [node, node])
         if node.life == "spins":
             yield Mutation("silences the node", name, [replace(node, life="never spins")])

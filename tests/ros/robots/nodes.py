@@ -13,6 +13,7 @@ import rclpy
 import rclpy.lifecycle
 from rclpy.action import ActionClient, ActionServer
 from rclpy.duration import Duration
+from rclpy.event_handler import PublisherEventCallbacks, SubscriptionEventCallbacks
 from std_srvs.srv import Trigger
 from support import ros
 from support.process import Me
@@ -60,15 +61,16 @@ class RunningNode:
         self.ticks: collections.Counter[str] = collections.Counter()
         self.stamps: dict[str, int] = {}
         create = rclpy.lifecycle.LifecycleNode if plan.life in TRANSITIONS else rclpy.node.Node
-        self.node = create(name_of_this_start(plan))
+        self.node = create(name_of_this_start(plan), start_parameter_services=not plan.is_lean)
         for transition in TRANSITIONS.get(plan.life, []):
             getattr(self.node, f"trigger_{transition}")()
         self.publishers = {output.topic: self.create_publisher(output) for output in plan.outputs}
+        events = SubscriptionEventCallbacks(use_default_callbacks=not plan.is_lean)
         for end in plan.inputs:
             self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end.topic),
                                           ros.latched() if end.is_latched else end.depth,
                                           callback_group=TimedGroup(self.times("subscription", end.topic)),
-                                          raw=end.kind is tf.TF)
+                                          event_callbacks=events, raw=end.kind is tf.TF)
         for name in plan.services:
             self.node.create_service(Trigger, name, functools.partial(self.answer, name))
         self.servers = [ActionServer(self.node, Fibonacci, name, functools.partial(self.execute, name))
@@ -83,7 +85,8 @@ class RunningNode:
 
     def create_publisher(self, output: Output) -> Any:
         profile = ros.qos(latched=output.is_latched, reliable=output.is_reliable)
-        return self.node.create_publisher(output.kind, output.topic, profile)
+        events = PublisherEventCallbacks(use_default_callbacks=not self.plan.is_lean)
+        return self.node.create_publisher(output.kind, output.topic, profile, event_callbacks=events)
 
     def start_timers(self) -> None:
         work = self.publish_for_ever if self.plan.life == "loops" else self.publish

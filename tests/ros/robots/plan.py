@@ -83,6 +83,8 @@ class Node:
     is_in_other_domain: bool = False
     #: Whether it runs on another computer, behind a bridge.
     is_remote: bool = False
+    #: Without parameter services and QoS event callbacks, a node takes much less CPU time.
+    is_lean: bool = False
 
 
 @dataclass

@@ -49,10 +49,7 @@ fn rows() -> Vec<[String; 3]> {
 /// The model of each edge, by its tag.
 fn edges() -> BTreeMap<String, String> {
     let tags = |cell: &str| cell.split(", ").map(|tag| tag.trim_matches('`').to_owned()).collect::<Vec<_>>();
-    rows()
-        .into_iter()
-        .flat_map(|[edge, _, model]| tags(&edge).into_iter().map(move |t| (t, model.clone())))
-        .collect()
+    rows().into_iter().flat_map(|[edge, _, model]| tags(&edge).into_iter().map(move |t| (t, model.clone()))).collect()
 }
 
 #[test]

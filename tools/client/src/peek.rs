@@ -1,12 +1,13 @@
 //! Observing a domain from outside: samples, and how far readers have read. An observer writes nothing to shared
 //! memory.
 
+use std::cell::RefCell;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use shoal_registry::{Detail, HotCell, Observer};
 use shoal_rmw::Deadline;
-use shoal_rmw::tools::{Peers, is_lossless, wall_at};
+use shoal_rmw::tools::{AllViews, PeerMemory, Peers, is_lossless, wall_at};
 use shoal_shm::credit::read_by;
 use shoal_shm::responses::find_head;
 use shoal_shm::segment::DomainDir;
@@ -104,15 +105,27 @@ impl Body {
     }
 }
 
-/// Reads the memory of a domain's contexts. Each call unmaps what it has mapped before it returns.
+/// Reads the memory of a domain's contexts. It keeps its mappings, because making them costs more than the reads.
+/// They hold no more memory than those of a stopped subscriber: a reaper releases the pages before it removes a file.
 pub struct Peek {
     peers: Peers,
+    views: RefCell<AllViews>,
 }
 
 impl Peek {
     /// Creates a value that reads the domain in this directory.
     pub fn new(dir: &Arc<DomainDir>) -> Peek {
-        Peek { peers: Peers::new(dir.clone()) }
+        Peek { peers: Peers::new(dir.clone()), views: RefCell::default() }
+    }
+
+    /// Takes over the mappings that `earlier` has of the contexts that still exist.
+    pub fn inherit(&self, earlier: &Peek, exists: impl Fn(u64) -> bool) {
+        self.views.swap(&earlier.views);
+        self.views.borrow_mut().retain(exists);
+    }
+
+    fn read<R>(&self, context: u64, read: impl FnOnce(&PeerMemory<'_>) -> R) -> R {
+        read(&self.views.borrow_mut().memory(context, &self.peers))
     }
 
     /// How far `reader` is behind the matching `data_writer`. `None` if one of the two is gone.
@@ -121,7 +134,7 @@ impl Peek {
         if is_lossless(&data_writer.qos) && is_lossless(&reader.qos) {
             let head = ring::newest(from.head());
             let table = domain.reader(reader.slot.index)?.ack_table();
-            let read = self.peers.read(reader.ctx_id, |memory| read_by(memory, table, data_writer.slot.word()))?;
+            let read = self.read(reader.ctx_id, |memory| read_by(memory, table, data_writer.slot.word()))?;
             return Some(if head > read { Lag::Samples(head - read) } else { Lag::None });
         }
         let drained = unread::is_drained(to.pending(), to.draining(), unread::class_of(data_writer.slot.index));
@@ -131,7 +144,7 @@ impl Peek {
     /// The newest sample of a data writer; `None` when there is none.
     pub fn newest(&self, domain: &Observer, data_writer: &Detail) -> Option<SamplePreview> {
         let hot = cell_of(domain, data_writer)?;
-        self.peers.read(data_writer.ctx_id, |memory| {
+        self.read(data_writer.ctx_id, |memory| {
             let mut heads = (0..TRIES).map(|_| ring::newest(hot.head()));
             let (head, seen) = heads.find_map(|head| Some((head, ring::preview(memory, hot.ring(), head)?)))?;
             let before = ring::preview(memory, hot.ring(), head.saturating_sub(1));
@@ -144,7 +157,7 @@ impl Peek {
     /// The send times of the samples whose headers are still in the data writer's ring. A ring has at least four slots.
     pub fn send_times(&self, domain: &Observer, data_writer: &Detail) -> SendTimes {
         let Some(hot) = cell_of(domain, data_writer) else { return SendTimes::default() };
-        self.peers.read(data_writer.ctx_id, |memory| {
+        self.read(data_writer.ctx_id, |memory| {
             let sent_at = |sequence| Some(ring::preview(memory, hot.ring(), sequence)?.meta.sent_at);
             let mut sent = SendTimes::default();
             for _ in 0..TRIES {
@@ -161,7 +174,7 @@ impl Peek {
     /// The responses of `service` to `client`, which has already taken `taken` of them.
     pub fn responses(&self, domain: &Observer, service: &Detail, client: &Detail, taken: u64) -> Responses {
         let Some(hot) = cell_of(domain, service) else { return Responses::default() };
-        self.peers.read(service.ctx_id, |memory| {
+        self.read(service.ctx_id, |memory| {
             let Some((entry, count)) = find_head(memory, hot.ring(), client.gid.0, &mut 0) else {
                 return Responses::default();
             };
@@ -185,7 +198,7 @@ impl Peek {
         limit: usize,
     ) -> Vec<Body> {
         let Some(hot) = cell_of(domain, data_writer) else { return Vec::new() };
-        self.peers.read(data_writer.ctx_id, |memory| {
+        self.read(data_writer.ctx_id, |memory| {
             let body = |sequence| {
                 let sent_at = ring::preview(memory, hot.ring(), sequence)?.meta.sent_at;
                 Some(Body { sequence, sent_at, bytes: ring::copy_start(memory, hot.ring(), sequence, limit)? })

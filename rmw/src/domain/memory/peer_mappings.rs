@@ -40,7 +40,7 @@ impl Peers {
     }
 
     /// Maps the memory of a context for one call of `read`.
-    pub fn read<R>(&self, context: u64, read: impl FnOnce(&PeerMemory<'_>) -> R) -> R {
+    pub(crate) fn read<R>(&self, context: u64, read: impl FnOnce(&PeerMemory<'_>) -> R) -> R {
         read(&PeerViews::new(context).memory(self))
     }
 
@@ -141,7 +141,7 @@ impl PeerViews {
 
 /// One reader's mappings of all its peers.
 #[derive(Default)]
-pub(crate) struct AllViews {
+pub struct AllViews {
     /// Sorted by context.
     of_each: Vec<PeerViews>,
 }
@@ -149,7 +149,7 @@ pub(crate) struct AllViews {
 impl AllViews {
     /// Gives access to one peer's memory for one read.
     #[inline]
-    pub(crate) fn memory<'a>(&'a mut self, context: u64, peers: &'a Peers) -> PeerMemory<'a> {
+    pub fn memory<'a>(&'a mut self, context: u64, peers: &'a Peers) -> PeerMemory<'a> {
         match self.of_each.binary_search_by_key(&context, |views| views.context) {
             Ok(at) => self.of_each[at].memory(peers),
             Err(at) => self.insert(at, context).memory(peers),
@@ -167,7 +167,7 @@ impl AllViews {
     }
 
     /// Drops the mappings of contexts that are not needed any more.
-    pub(crate) fn retain(&mut self, is_needed: impl Fn(u64) -> bool) {
+    pub fn retain(&mut self, is_needed: impl Fn(u64) -> bool) {
         self.of_each.retain(|views| is_needed(views.context));
     }
 }

@@ -38,7 +38,7 @@ pub fn is_current(age: i64) -> bool {
 }
 
 /// The frame and all frames above it, up to its root. `None`: that path has a cycle.
-fn path<'a>(links: &Links<'a>, frame: &'a str) -> Option<Vec<&'a str>> {
+pub fn path<'a>(links: &Links<'a>, frame: &'a str) -> Option<Vec<&'a str>> {
     let upwards = std::iter::successors(Some(frame), |frame| links.get(frame).map(|link| link.parent));
     Some(Vec::from_iter(upwards.take(links.len() + 2))).filter(|path| path.len() <= links.len() + 1)
 }

@@ -3,7 +3,7 @@
 use super::cause::clock::{BadStamp, MAX_CLOCK_OFFSET};
 use super::observe::{Clock, Domain, Endpoint, Pose, SimTime, Stamp, Transform, is_overdue};
 use super::stages::LAG;
-use super::tf_lookup::{Link, Links};
+use super::tf_lookup::{Link, Links, path};
 use crate::format::distinct;
 use shoal_registry::Kind;
 use std::collections::BTreeSet;
@@ -86,7 +86,7 @@ impl<'a> Tree<'a> {
             return;
         }
         let Some(seen) = publisher.transforms() else { return };
-        for ((child, parent), reason) in &seen.rejected {
+        for ((child, parent), (reason, _)) in &seen.rejected {
             self.rejected.push(Rejected { parent: parent.clone(), child: child.clone(), publisher, reason });
         }
         // Unread messages hide no frames if the publisher is steady and every message has the same frames.
@@ -147,14 +147,8 @@ impl<'a> Tree<'a> {
 
     /// The frames that no root leads to: they are in a cycle, or below one.
     pub fn in_circles(&self) -> Vec<String> {
-        let mut rest = self.frames();
-        let mut stack: Vec<String> = self.roots();
-        while let Some(frame) = stack.pop() {
-            if rest.remove(frame.as_str()) {
-                stack.extend(self.edges.iter().filter(|edge| edge.parent == frame).map(|edge| edge.child.clone()));
-            }
-        }
-        rest.into_iter().map(str::to_owned).collect()
+        let links = self.links();
+        links.keys().filter(|frame| path(&links, frame).is_none()).map(|frame| (*frame).to_owned()).collect()
     }
 
     /// For each frame whose sources overwrite each other, the competing edges.

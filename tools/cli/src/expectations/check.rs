@@ -4,7 +4,9 @@
 use super::file::{Entries, Entry, Expectations, Id, Interface, Limits, Part};
 use super::reading::{Fault, Node, Reader, Sender};
 use super::window::{Flow, Headers, Series, Window, transforms};
+use crate::diagnosis::cause::clock::BadStamp;
 use crate::diagnosis::finding::{Cause, Finding, wrong};
+use crate::diagnosis::observe::TF_LISTENER;
 use crate::diagnosis::role::Role;
 use crate::diagnosis::stages::MAX_MISSED_SHARE;
 use crate::diagnosis::tf_lookup::is_current;
@@ -93,7 +95,7 @@ fn owner_of(expectations: &Expectations, fault: &Fault) -> Option<(Id, Finding)>
     let mut finding = fault.finding.clone();
     let interface = expectations.interfaces.get(&fault.id);
     let is_listed = |node: &str| expectations.nodes.has(node) || interface.is_some_and(|it| it.readers.has(node));
-    if fault.visitor.as_ref().is_some_and(|visitor| !is_listed(visitor)) {
+    if fault.visitor.as_ref().is_some_and(|visitor| !is_listed(visitor) || visitor.contains(TF_LISTENER)) {
         return None;
     }
     if fault.is_about_header {
@@ -272,6 +274,11 @@ impl InterfaceCheck<'_> {
             let (waited, limit) = (latency(waited), latency(limit));
             self.add("response", format!("{by} has not answered on {name} for {waited} (max-gap: {limit})"));
         }
+        let needs_header = limits.frame.is_some() || limits.max_stamp_offset.is_some();
+        if needs_header && senders.iter().any(|sender| sender.last().lacks_header) {
+            let what = format!("shoal knows no header in the type of {name}{from}");
+            self.add(&format!("header{from}"), what).advice = "remove frame and max-stamp-offset from the file".into();
+        }
         let headers = Headers::of(senders);
         if let Some(expected) = &limits.frame
             && let Some(frame) = headers.frames.iter().find(|frame| frame.trim() != expected)
@@ -281,7 +288,7 @@ impl InterfaceCheck<'_> {
         }
         if let Some(limit) = limits.max_stamp_offset {
             let offset = headers.offset.filter(|offset| offset.unsigned_abs() > limit).map(off_the_clock);
-            if let Some(words) = headers.has_zero_stamp.then(|| "0".to_owned()).or(offset) {
+            if let Some(words) = headers.bad_stamp.map(BadStamp::words).or(offset) {
                 let what = format!("a stamp of {name}{from} is {words} (max-stamp-offset: {})", latency(limit));
                 self.add(&format!("max-stamp-offset{from}"), what);
             }

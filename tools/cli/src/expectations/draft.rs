@@ -19,6 +19,8 @@ pub struct Draft {
     /// The nodes that did not run all the time.
     pub passing: BTreeSet<String>,
     pub interfaces: BTreeMap<Id, InterfaceDraft>,
+    /// The interfaces that are left out because the next start changes their names.
+    generated: BTreeSet<String>,
     viewers: BTreeSet<String>,
 }
 
@@ -45,7 +47,7 @@ pub struct Sent {
     pub highest_rate: f64,
     pub gap: u64,
     pub frames: BTreeSet<String>,
-    pub has_zero_stamp: bool,
+    pub has_bad_stamp: bool,
     pub stamp_offset: Option<u64>,
     pub is_latched: bool,
 }
@@ -97,7 +99,20 @@ impl Draft {
             }
         }
         let interfaces = window.interfaces().filter_map(|id| Some((id.clone(), InterfaceDraft::of(window, id)?)));
-        draft.interfaces = interfaces.collect();
+        let generated = Vec::from_iter(
+            window
+                .nodes()
+                .into_iter()
+                .map(|(node, _)| node)
+                .filter(|node| node.lasting_name.as_ref().is_some_and(|name| name.ends_with('*'))),
+        );
+        for (id, interface) in interfaces {
+            if generated.iter().any(|node| id.1.starts_with(&format!("{}/", node.name))) {
+                draft.generated.insert(id.1);
+            } else {
+                draft.interfaces.insert(id, interface);
+            }
+        }
         draft
     }
 
@@ -123,6 +138,12 @@ impl Draft {
                 "{nodes} did not run all the time, and the file lacks their topics; repeat this when the robot is up"
             );
         }
+        if !self.generated.is_empty() {
+            let names = list(&Vec::from_iter(self.generated.iter().cloned()));
+            log::warn!(
+                "the file lacks {names}, whose nodes seem to have generated names; add those that stay the same"
+            );
+        }
         let inactive =
             Vec::from_iter(self.nodes.iter().filter(|(_, it)| it.was_inactive).map(|(name, _)| name.clone()));
         if !inactive.is_empty() {
@@ -140,10 +161,7 @@ impl InterfaceDraft {
             Part::Topic => !senders.is_empty() || !readers.is_empty(),
             _ => !readers.is_empty() && !all_senders.is_empty(),
         };
-        let nodes = all_senders.iter().map(Series::node).chain(all_readers.iter().map(Series::node));
-        let mut generated = nodes.filter(|node| node.lasting_name.as_ref().is_some_and(|name| name.ends_with('*')));
-        // The next start changes a name below such a node, too.
-        if !is_used || generated.any(|node| id.1.starts_with(&format!("{}/", node.name))) {
+        if !is_used {
             return None;
         }
         let own = Vec::from_iter(all_senders.iter().filter(|sender| sender.node().role == Role::Node));
@@ -193,7 +211,7 @@ impl Sent {
             highest_rate: flow.rate,
             gap: if flow.has_sent { flow.longest_gap() } else { u64::MAX },
             frames: headers.frames.into_iter().take(2).map(str::to_owned).collect(),
-            has_zero_stamp: headers.has_zero_stamp,
+            has_bad_stamp: headers.bad_stamp.is_some(),
             stamp_offset: headers.offset.map(i64::unsigned_abs),
             is_latched: senders.iter().any(|sender| sender.end.is_latched && sender.last().sends.count > 0),
         }
@@ -207,7 +225,7 @@ impl Sent {
         if self.frames.len() < 2 {
             self.frames.extend(other.frames);
         }
-        self.has_zero_stamp |= other.has_zero_stamp;
+        self.has_bad_stamp |= other.has_bad_stamp;
         self.stamp_offset = self.stamp_offset.max(other.stamp_offset);
         self.is_latched &= other.is_latched;
     }

@@ -7,7 +7,7 @@ use super::file::{Id, Part};
 use super::meter::Meter;
 use super::syntax::parse;
 use crate::diagnosis::names::is_builtin;
-use crate::format::{latency, rate, span};
+use crate::format::{distinct, latency, rate, span};
 use crate::place;
 use crate::problem::Problem;
 use serde_json::json;
@@ -15,9 +15,12 @@ use shoal_rmw::action_names::is_of_action;
 use std::time::Duration;
 
 /// Margins for a busier computer: `min-rate` and `max-rate` are these multiples of the lowest and the highest rate.
-/// Time limits are this multiple of the longest time, but at least `MIN_SECONDS`.
 const MIN_RATE_FACTOR: f64 = 0.7;
 const MAX_RATE_FACTOR: f64 = 1.5;
+/// Below this rate, ten seconds show too few messages, and a timer that skips a period halves the rate. So both margins
+/// apply twice.
+const SLOW_RATE: f64 = 1.5;
+/// Time limits are this multiple of the longest time, but at least `MIN_SECONDS`.
 const TIME_FACTOR: f64 = 3.0;
 const MIN_SECONDS: f64 = 0.5;
 
@@ -46,11 +49,14 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     for fault in check(&parse(&text).map_err(Problem::Usage)?, window).violations.values() {
         log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
     }
+    for fault in distinct(window.faults().filter(|it| it.is_about_header).map(|it| it.finding.what.clone())) {
+        log::warn!("tf2 cannot use a header: {fault}");
+    }
     Ok(text)
 }
 
 /// The text for a measurement that has lasted for `time`.
-fn text(draft: &Draft, time: u64) -> String {
+pub(super) fn text(draft: &Draft, time: u64) -> String {
     let mut text = format!(
         "# Measured for {}. Delete the nodes that run on demand, and the rates and gaps of such topics.\nnodes = [\n",
         span(time)
@@ -68,12 +74,13 @@ fn text(draft: &Draft, time: u64) -> String {
             // Only a steady stream gets limits: no gap may exceed a third of the measurement.
             let printer = Printer { part, interface, steady: time / 3 };
             let (keys, transforms) = (printer.keys(name), printer.transforms(name));
-            let line = format!("{name:?} = {}\n", inline(&keys));
+            let line = format!("{name:?} = {}", inline(&keys));
+            let comment = if printer.has_paused() { "  # no limits: it has paused, or is slow" } else { "" };
             if line.len() <= MAX_LINE && keys.iter().all(|key| key.1.is_none()) && transforms.is_empty() {
-                lines += &line;
+                lines += &format!("{line}{comment}\n");
                 continue;
             }
-            tables += &format!("\n[{section}.{name:?}]\n{}", key_lines(&keys));
+            tables += &format!("\n[{section}.{name:?}]{comment}\n{}", key_lines(&keys));
             if !transforms.is_empty() {
                 tables += &format!(
                     "\n[{section}.{name:?}.transforms]  # the longest gap of each\n{}",
@@ -122,6 +129,7 @@ fn time_limit(key: &str, measured: u64) -> Key {
 }
 
 fn rate_limit(key: &str, measured: f64, factor: f64) -> Key {
+    let factor = if measured < SLOW_RATE { factor * factor } else { factor };
     // Round to two significant digits.
     let limit: f64 = format!("{:.1e}", measured * factor).parse().unwrap_or(measured);
     Key(format!("{key} = {limit}"), Some(rate(measured)))
@@ -137,6 +145,12 @@ struct Printer<'a> {
 impl Printer<'_> {
     fn is_stream(&self, sent: &Sent) -> bool {
         self.interface.is_needed && sent.gap <= self.steady && sent.lowest_rate.is_finite()
+    }
+
+    /// Whether a topic has had messages for the robot, but gets no limits.
+    fn has_paused(&self) -> bool {
+        let InterfaceDraft { sent, is_needed, .. } = self.interface;
+        self.part == Part::Topic && *is_needed && sent.gap < u64::MAX && !sent.is_latched && !self.is_stream(sent)
     }
 
     fn keys(&self, name: &str) -> Vec<Key> {
@@ -168,17 +182,18 @@ impl Printer<'_> {
 
     fn sender_limits(&self, sent: &Sent) -> Vec<Key> {
         let mut keys = Vec::new();
+        let only_frame = sent.frames.first().filter(|_| sent.frames.len() == 1);
+        let frame = only_frame.map(|frame| Key(format!("frame = {}", json!(frame)), None));
         if self.is_stream(sent) {
             keys.push(rate_limit("min-rate", sent.lowest_rate, MIN_RATE_FACTOR));
             keys.push(rate_limit("max-rate", sent.highest_rate.max(sent.lowest_rate), MAX_RATE_FACTOR));
-            if let [frame] = Vec::from_iter(&sent.frames)[..] {
-                keys.push(Key(format!("frame = {}", json!(frame)), None));
-            }
-            let offset = sent.stamp_offset.filter(|offset| !sent.has_zero_stamp && *offset <= self.steady);
+            keys.extend(frame);
+            let offset = sent.stamp_offset.filter(|offset| !sent.has_bad_stamp && *offset <= self.steady);
             keys.extend(offset.map(|offset| time_limit("max-stamp-offset", offset)));
             keys.push(time_limit("max-gap", sent.gap));
         } else if sent.is_latched && self.interface.is_needed && self.part == Part::Topic {
             keys.push(Key("latched = true".into(), None));
+            keys.extend(frame);
         }
         keys
     }

@@ -4,12 +4,15 @@
 use super::file::{Id, Part, transform_name};
 use super::sends::Sends;
 use super::syntax::parse_transform_name;
+use crate::diagnosis::cause::clock::BadStamp;
 use crate::diagnosis::cause::mismatch::obstacle;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::{calls, duplicates, node_state, tf};
 use crate::diagnosis::finding::{Cause, Finding, Level};
 use crate::diagnosis::names::{is_builtin, is_generated};
-use crate::diagnosis::observe::{CLOCK, Domain, Endpoint, Host, SimTime, Stamp, TF_LISTENER, TF_TYPE, frame_id};
+use crate::diagnosis::observe::{
+    CLOCK, Domain, Endpoint, Host, SimTime, Stamp, TF_LISTENER, TF_TYPE, begins_with_header, frame_id,
+};
 use crate::diagnosis::role::{Role, is_watcher};
 use crate::diagnosis::stages::{Call, CallState};
 use crate::diagnosis::timing::Work;
@@ -61,9 +64,13 @@ pub enum Side {
 #[derive(Default)]
 pub struct Sender {
     pub sends: Sends,
-    /// The header of its newest message, if that was sent since the previous reading.
+    /// The header of its newest message, if that was sent since the previous reading. A latched one keeps its frame.
     pub stamp: Option<Stamp>,
     pub frame: Option<String>,
+    /// That stamp is 0, or a node of the robot reads it with the other clock.
+    pub bad_stamp: Option<BadStamp>,
+    /// Its type has no header that `shoal` knows.
+    pub lacks_header: bool,
     /// How old the data were when they were sent. Zero with simulated time.
     pub data_age: u64,
     pub transforms: BTreeMap<String, Transform>,
@@ -86,7 +93,7 @@ pub struct Reader {
     pub taken: u64,
     pub lost: u64,
     pub has_ever_taken: bool,
-    /// The age of the oldest message that it has taken since the previous reading, or that still waits.
+    /// The highest of three ages: the mean since the previous reading, the last take, and a message that still waits.
     pub age: Option<u64>,
     pub is_matched: bool,
     pub is_passive: bool,
@@ -143,7 +150,7 @@ impl Reading {
             }
             if let Some(id) = id.filter(is_wanted) {
                 let ends = topic.endpoints().map(|end| End::of(&topic, end, &by_slot, sends.remove(&end.detail.gid)));
-                reading.ends.insert(id, ends.filter(|end| end.node.name.trim_prefix('/') != OWN_NODE).collect());
+                reading.ends.insert(id, ends.filter(|end| end.node.can_be_listed()).collect());
             }
         }
         reading
@@ -175,6 +182,11 @@ impl Node {
             name,
         }
     }
+
+    /// The tf2 listener of a viewer has a name like those of the robot, so the file would mistake it for one of them.
+    fn can_be_listed(&self) -> bool {
+        self.name.trim_prefix('/') != OWN_NODE && (self.role == Role::Node || !self.name.contains(TF_LISTENER))
+    }
 }
 
 impl End {
@@ -191,7 +203,7 @@ impl End {
             gid: end.detail.gid,
             context: end.detail.ctx_id,
             node: node.cloned().unwrap_or_else(|| Rc::new(unknown())),
-            is_latched: end.detail.qos.durability == Durability::TransientLocal,
+            is_latched: is_latched(end),
             side: match sends {
                 Some(sends) => Side::Sender(Sender::of(topic, end, sends)),
                 None => Side::Reader(Reader::of(topic, end)),
@@ -206,9 +218,15 @@ impl Sender {
         let stamp = if has_new { Stamp::of(end) } else { None };
         let has_clock = end.domain.endpoints(Kind::Publisher, CLOCK).next().is_some();
         let age = stamp.and_then(Stamp::known_age).filter(|_| !has_clock).unwrap_or(0);
+        let bad_stamp = stamp.and_then(|stamp| BadStamp::of(stamp, end)).filter(|bad| match bad {
+            BadStamp::OtherClock(_, node) => Role::of_name(node) == Role::Node,
+            _ => *bad == BadStamp::Zero,
+        });
         Sender {
             stamp,
-            frame: stamp.and_then(|_| frame_id(end)),
+            bad_stamp,
+            frame: if has_new || is_latched(end) { frame_id(end) } else { None },
+            lacks_header: !begins_with_header(&end.detail.type_name),
             data_age: age.max(0).unsigned_abs(),
             transforms: transforms(end),
             may_be_intra_process: topic.readers.iter().any(|it| it.detail.ctx_id == end.detail.ctx_id)
@@ -217,6 +235,10 @@ impl Sender {
             sends,
         }
     }
+}
+
+fn is_latched(end: Endpoint<'_>) -> bool {
+    end.detail.qos.durability == Durability::TransientLocal
 }
 
 fn transforms(publisher: Endpoint<'_>) -> BTreeMap<String, Transform> {

@@ -53,10 +53,11 @@ impl DoctorNode {
     /// Without a `hardware_id`, the statuses have the host name.
     pub fn diagnostics(&self, hardware_id: Option<String>) -> Result<Diagnostics, Problem> {
         let host_name = nix::unistd::gethostname().map_err(std::io::Error::from)?;
+        let prefix = hardware_id.as_ref().map_or(OWN_NODE.to_owned(), |id| format!("{OWN_NODE} on {id}"));
         let hardware_id = hardware_id.unwrap_or_else(|| host_name.to_string_lossy().into_owned());
         let model = parse_definition(TYPE, DEFINITION).expect("the definition is valid");
         let ty = TypeInfo { name: TYPE.into(), hash: model.hash(), fixed_size: None, loanable_size: None };
-        Ok(Diagnostics { publisher: Publisher::new(&self.0, "/diagnostics", ty, Qos::DEFAULT)?, hardware_id })
+        Ok(Diagnostics { publisher: Publisher::new(&self.0, "/diagnostics", ty, Qos::DEFAULT)?, prefix, hardware_id })
     }
 
     /// Calls the service `snapshot` of the recorder with this full name, and waits for its answer.
@@ -90,6 +91,8 @@ impl Drop for DoctorNode {
 
 pub struct Diagnostics {
     publisher: Arc<Publisher>,
+    /// Begins the name of each status. An aggregator keeps one status for each name, whatever its hardware ID.
+    prefix: String,
     hardware_id: String,
 }
 
@@ -108,7 +111,7 @@ impl Diagnostics {
             let (level, message) =
                 if texts.is_empty() { (OK, "as expected".into()) } else { (ERROR, texts.join("; ")) };
             body.bits(Scalar::Byte, level.into());
-            body.string(&format!("{OWN_NODE}: {} {}", id.0.word(), id.1));
+            body.string(&format!("{}: {} {}", self.prefix, id.0.word(), id.1));
             body.string(&message);
             body.string(&self.hardware_id);
             let values = report.figures.get(&id).map(values).unwrap_or_default();

@@ -1,11 +1,14 @@
 //! The check on made-up readings of a lidar and a mapper. Times are in ms.
 
 use super::check::check;
+use super::draft::Draft;
+use super::draft_text::text;
 use super::file::Part;
 use super::reading::{End, Node, Reader, Reading, Sender, Side};
 use super::sends::Sends;
 use super::syntax::parse;
 use super::window::Window;
+use crate::diagnosis::observe::Stamp;
 use crate::diagnosis::role::Role;
 use shoal_client::peek::SendTimes;
 use shoal_rmw::Gid;
@@ -14,7 +17,7 @@ use std::rc::Rc;
 const MS: u64 = 1_000_000;
 
 fn node(name: &str) -> Rc<Node> {
-    let lasting_name = Some(name.to_owned());
+    let lasting_name = (!name.starts_with("/_")).then(|| name.replace("_1234", "_*"));
     Rc::new(Node { name: name.into(), lasting_name, role: Role::of_name(name), is_remote: false, is_inactive: false })
 }
 
@@ -146,4 +149,75 @@ fn a_listed_subscriber_has_to_take_the_rate_of_its_topic_or_its_own() {
     slow.always(&file("'/mapper'"), "/mapper takes 4 messages of /scan per second (min-rate: 7)");
     slow.always(&file("{ name = '/mapper', min-rate = 3 }"), "");
     Robot { taken: 0, ..slow }.always(&file("{ name = '/mapper', min-rate = 0 }"), "");
+}
+
+#[test]
+fn a_publisher_without_a_name_counts_as_a_listed_one() {
+    let robot = Robot { publishers: vec![("/lidar", Vec::new()), ("/_bare", every(100))], ..Robot::lidar(Vec::new()) };
+    robot.always("[topics.scan]\npublishers = ['/lidar']\nmin-rate = 7", "");
+}
+
+#[test]
+fn the_nodes_of_one_process_that_share_a_name_count_once() {
+    let mut readings = Robot::lidar(every(100)).readings();
+    for reading in &mut readings {
+        reading.nodes.insert((0, 1, 0), node("/lidar"));
+    }
+    assert!(check(&parse("nodes = ['/lidar']").expect("a file"), Window(&readings)).violations.is_empty());
+}
+
+fn senders(readings: &mut [Reading]) -> impl Iterator<Item = &mut Sender> {
+    let ends = readings.iter_mut().flat_map(|reading| reading.ends.values_mut()).flatten();
+    ends.filter_map(|end| if let Side::Sender(sender) = &mut end.side { Some(sender) } else { None })
+}
+
+fn written(readings: &[Reading]) -> String {
+    text(&Draft::of(Window(readings)), 8000 * MS)
+}
+
+#[test]
+fn a_written_file_lacks_the_topics_below_a_generated_name() {
+    let mut readings = Robot { publishers: vec![("/lidar_1234", every(100))], ..Robot::lidar(Vec::new()) }.readings();
+    assert!(written(&readings).contains("publishers = [\"/lidar_*\"]"));
+    for reading in &mut readings {
+        let (_, ends) = reading.ends.pop_first().expect("the scan");
+        reading.ends.insert((Part::Topic, "/lidar_1234/scan".into()), ends);
+    }
+    assert!(!written(&readings).contains("scan"));
+}
+
+#[test]
+fn a_written_file_limits_only_stamps_that_follow_the_clock() {
+    for (age, is_limited) in [(100, true), (100_000, false)] {
+        let mut readings = Robot::lidar(every(100)).readings();
+        for sender in senders(&mut readings) {
+            sender.stamp = Some(Stamp::new(1, 0, (age * MS).cast_signed(), None));
+        }
+        assert_eq!(written(&readings).contains("max-stamp-offset"), is_limited);
+    }
+}
+
+#[test]
+fn a_header_that_cannot_be_read_does_not_hold() {
+    let mut readings = Robot::lidar(every(100)).readings();
+    for sender in senders(&mut readings) {
+        sender.lacks_header = true;
+    }
+    let report = check(&parse("[topics.scan]\nframe = 'laser'").expect("a file"), Window(&readings));
+    let found = Vec::from_iter(report.violations.into_values().map(|finding| finding.what));
+    assert_eq!(found, ["shoal knows no header in the type of /scan"]);
+}
+
+#[test]
+fn the_written_rates_of_a_slow_topic_allow_a_skipped_period() {
+    for (measured, later) in [(1000, 2000), (2000, 1000)] {
+        let file = text(&Draft::of(Window(&Robot::lidar(every(measured)).readings())), 10_000 * MS);
+        Robot::lidar(every(later)).always(&file, "");
+    }
+}
+
+#[test]
+fn a_written_file_marks_a_stream_that_has_ended() {
+    assert!(written(&Robot::lidar(vec![1, 100, 200]).readings()).contains("# no limits"));
+    assert!(!written(&Robot::lidar(every(100)).readings()).contains("# no limits"));
 }

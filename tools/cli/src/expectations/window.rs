@@ -4,6 +4,7 @@
 use super::file::Id;
 use super::reading::{End, Fault, Node, Reader, Reading, Sender, Side, Transform};
 use super::sends::RATE_MESSAGES;
+use crate::diagnosis::cause::clock::BadStamp;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy)]
@@ -164,7 +165,7 @@ impl Flow {
 /// The headers of the messages that some senders have sent in the window.
 pub struct Headers<'a> {
     pub frames: BTreeSet<&'a str>,
-    pub has_zero_stamp: bool,
+    pub bad_stamp: Option<&'a BadStamp>,
     /// The age of the stamp that was furthest from the clock.
     pub offset: Option<i64>,
 }
@@ -174,7 +175,7 @@ impl<'a> Headers<'a> {
         let all = || senders.iter().flat_map(|sender| sender.within());
         Headers {
             frames: all().filter_map(|it| it.frame.as_deref()).collect(),
-            has_zero_stamp: all().any(|it| it.stamp.is_some_and(|stamp| stamp.is_zero && stamp.age != 0)),
+            bad_stamp: all().find_map(|it| it.bad_stamp.as_ref()),
             offset: all().filter_map(|it| it.stamp?.known_age()).max_by_key(|age| age.unsigned_abs()),
         }
     }

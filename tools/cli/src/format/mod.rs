@@ -12,7 +12,7 @@ mod table;
 pub use escape::{indented_json, plain, plain_json, plain_lines};
 pub use lines::{fit, folded, width, width_of, wrapped};
 pub use message::Shortening;
-pub use names::{distinct, list, natural_order, owner_name, plural_noun};
+pub use names::{distinct, list, natural_order, owner_name, plural_noun, whole_list};
 pub use numbers::{bytes, count, latency, number, rate, span};
 pub use qos::{durability, history, life, liveliness, qos, reliability};
 pub use table::{Side, Table};

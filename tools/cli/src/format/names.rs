@@ -11,7 +11,11 @@ pub fn list(names: &[String]) -> String {
         0 => None,
         more => Some(format!("{more} more")),
     };
-    let mut parts: Vec<String> = names.iter().take(MAX_LISTED).cloned().chain(more).collect();
+    whole_list(names.iter().take(MAX_LISTED).cloned().chain(more).collect())
+}
+
+/// Like [`list`], but with all parts.
+pub fn whole_list(mut parts: Vec<String>) -> String {
     match parts.pop() {
         Some(last) if parts.is_empty() => last,
         Some(last) => format!("{} and {last}", parts.join(", ")),

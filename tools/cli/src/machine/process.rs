@@ -124,8 +124,6 @@ impl Process {
     /// Reads the name and state of the process again. False: the process has ended.
     pub fn update(&mut self) -> bool {
         let Some(stat) = procfs::Stat::read(self.folder.join("stat")) else { return false };
-        let status = procfs::parse::<Status>(self.folder.join("status"));
-        self.own_pid = status.as_ref().and_then(innermost_id).unwrap_or(self.pid);
         self.is_stopped = stat.is_stopped();
         self.name = stat.name;
         true
@@ -159,6 +157,7 @@ fn read_process(pid: u32, path: &Path) -> Option<Process> {
     if process.plugin.is_none() && process.others.is_empty() && process.registries.is_empty() {
         return None;
     }
+    process.own_pid = procfs::parse(path.join("status")).as_ref().and_then(innermost_id).unwrap_or(pid);
     process.update().then_some(process)
 }
 

@@ -130,7 +130,9 @@ pub fn examine_connections(location: &DomainLocation, host: &Host, selected: &st
         host.domains.iter().filter(|domain| domain.is_ours && isolation::has_nodes(domain) && !domain.is_private())
     {
         findings.extend(isolation::other_middleware(host, &domain.name));
-        findings.extend(network::other_computers(host, &domain.name));
+        let mut bridges = network::other_computers(host, &domain.name);
+        bridges.retain(|new| findings.iter().all(|known: &Finding| known.what != new.what));
+        findings.extend(bridges);
         findings.extend(network::limited_nodes(domain));
     }
     if !host.preferred_domain(selected).is_some_and(isolation::has_nodes) {

@@ -8,7 +8,7 @@ use crate::expectations::check::{Report, Violations, check};
 use crate::expectations::file::{Expectations, Part};
 use crate::expectations::meter::Meter;
 use crate::expectations::reports::DoctorNode;
-use crate::format::{count, distinct, list, plain, plain_json};
+use crate::format::{count, distinct, list, plain, plain_json, whole_list};
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds::from_zero;
@@ -75,7 +75,7 @@ impl Checker<'_> {
         };
         let parts =
             Vec::from_iter([Part::Node, Part::Topic, Part::Service, Part::Action].into_iter().filter_map(counted));
-        ok(format!("all expectations hold: {}", list(&parts))).cause(Cause::Expectation)
+        ok(format!("all expectations hold: {}", whole_list(parts))).cause(Cause::Expectation)
     }
 
     fn findings(&self, report: &Report) -> Vec<Finding> {

@@ -104,6 +104,10 @@ fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
     if sender.sent().total.saturating_mul(usual) < ago.saturating_sub(stall.length) + 3 * usual {
         return None;
     }
+    if stall.begin + stall.length < sender.domain.began() && paused(sender).is_some() {
+        // The pause during the measurement matters more.
+        return None;
+    }
     let mut what = format!("{stream}, but {} ago its thread was held up for {}", span(ago), latency(stall.length));
     if let Some(input) =
         stall.after_take.and_then(|subject| sender.domain.with_timeline_id(sender.detail.ctx_id, subject))

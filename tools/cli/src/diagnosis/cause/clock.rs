@@ -31,8 +31,8 @@ impl BadStamp {
         }
         let has_clock = clocks().next().is_some();
         let readers = sender.domain.endpoints(Kind::Subscription, &sender.detail.name);
-        let mut nodes = readers.filter(|end| has_clock && Role::of(*end) != Role::Tool && end.has_client_library());
-        let other = nodes.find(|end| uses_other_clock(*end, stamp));
+        let nodes = readers.filter(|end| has_clock && Role::of(*end) != Role::Tool && end.has_client_library());
+        let other = nodes.filter(|end| uses_other_clock(*end, stamp)).min_by_key(|end| Role::of(*end));
         if stamp.is_zero && is_off(stamp) {
             Some(BadStamp::Zero)
         } else if let Some(reader) = other {

@@ -99,6 +99,10 @@ impl Domain {
             by_name.entry(detail.name.clone()).or_default().push(index);
         }
         let peek = Rc::new(Peek::new(observer.dir()));
+        if let Some(earlier) = &collector {
+            let contexts = BTreeSet::from_iter(snapshot.contexts.iter().map(|context| context.view.id));
+            peek.inherit(&earlier.peek, |context| contexts.contains(&context));
+        }
         let observer = Rc::new(observer);
         let now = Rc::new(Counters::read(&observer, &peek, &snapshot, &processes));
         let (before, mut threads, mut transforms) = match collector {

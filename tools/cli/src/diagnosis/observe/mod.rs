@@ -22,4 +22,4 @@ pub use domains::domain_names;
 pub use monitor::{Host, Monitor, POLL_PERIOD, WINDOW};
 pub use send_pattern::{STREAM_MESSAGES, is_overdue};
 pub use snapshot::{Snapshot, full_name, owner};
-pub use time::{Clock, SimTime, Stamp, frame_id};
+pub use time::{Clock, SimTime, Stamp, begins_with_header, frame_id};

@@ -89,7 +89,7 @@ fn time_in(message: &SamplePreview) -> Option<i64> {
 }
 
 /// Whether the first field of this type is a `std_msgs/Header`.
-fn begins_with_header(ty: &str) -> bool {
+pub fn begins_with_header(ty: &str) -> bool {
     const SENSORS: [&str; 18] = [
         "BatteryState",
         "CameraInfo",

@@ -4,7 +4,7 @@
 use super::decode::{TF_TYPE, Transform, parse_transforms};
 use super::snapshot::Snapshot;
 use shoal_client::peek::{Body, Peek};
-use shoal_registry::{Detail, Kind, Observer, SlotId};
+use shoal_registry::{Detail, Durability, Kind, Observer, SlotId};
 use shoal_rmw::Deadline;
 use shoal_shm::ring;
 use std::collections::{BTreeMap, HashMap};
@@ -79,8 +79,8 @@ pub struct SeenTransforms {
     publisher: Detail,
     /// By child and parent.
     pub frames: BTreeMap<(String, String), SeenTransform>,
-    /// Why tf2 ignores other transforms, by child and parent.
-    pub rejected: BTreeMap<(String, String), &'static str>,
+    /// Why tf2 ignores other transforms, and when that was last read. Only a static one stays for longer than [`PAUSE`].
+    pub rejected: BTreeMap<(String, String), (&'static str, u64)>,
     pub messages: u64,
     /// How many messages since the first poll were overwritten or could not be read.
     pub unread: u64,
@@ -137,6 +137,9 @@ impl SeenTransforms {
     fn poll(&mut self, observer: &Observer, peek: &Peek) {
         let Some(head) = observer.hot(self.publisher.slot.index).map(|hot| ring::newest(hot.head())) else { return };
         let previous_poll = std::mem::replace(&mut self.read_at, Deadline::now().nanos());
+        if self.publisher.qos.durability != Durability::TransientLocal {
+            self.rejected.retain(|_, (_, read_at)| self.read_at - *read_at < PAUSE);
+        }
         let before = self.head.replace(head);
         if before >= Some(head) {
             return;
@@ -158,7 +161,7 @@ impl SeenTransforms {
                 let key = (transform.child.clone(), transform.parent.clone());
                 if let Some(reason) = transform.rejection {
                     if self.rejected.len() < MAX_FRAMES {
-                        self.rejected.insert(key, reason);
+                        self.rejected.insert(key, (reason, self.read_at));
                     }
                     continue;
                 }

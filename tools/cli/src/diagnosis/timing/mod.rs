@@ -8,10 +8,12 @@
 //! subscription, service or client. A *pool* is the threads of a multi-threaded executor, which share one wait set.
 //! `Timing::new` gets the start (`from`) and the end (`now`) of the measurement, in ns of CLOCK_MONOTONIC.
 
+mod pools;
 mod spans;
 
 pub use spans::Work;
 
+use pools::WaitSets;
 use shoal_shm::timeline::{Event, Stall, Step};
 use spans::{Span, Waiting, spans};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,34 +50,6 @@ impl ThreadLog {
     /// The waits of all kinds: those that sleep, those that find something at once, and those with a timeout of zero.
     fn waits(&self) -> impl Iterator<Item = &Event> {
         self.runs.iter().flatten().filter(|event| matches!(event.step, Step::Wait | Step::Find | Step::Poll))
-    }
-
-    /// The wait set that the thread has used for its last two waits.
-    fn wait_set(&self) -> Option<u16> {
-        let waits: Vec<u16> = self.waits().map(|wait| wait.subject).collect();
-        let [before, last] = *waits.last_chunk()?;
-        (before == last && last != 0).then_some(last)
-    }
-
-    /// Whether both threads belong to one multi-threaded executor.
-    fn shares_executor_with(&self, other: &ThreadLog) -> bool {
-        let last_set = |log: &ThreadLog| {
-            let wait = log.waits().last().filter(|wait| wait.subject != 0 && matches!(log.state, ThreadState::Runs(_)));
-            wait.map(|wait| wait.subject)
-        };
-        let share_now = last_set(self).is_some() && last_set(self) == last_set(other);
-        share_now || self.takes_turns_with(other) || other.takes_turns_with(self)
-    }
-
-    /// Whether this thread used a wait set both before and after `other` used it, as the threads of a pool do.
-    fn takes_turns_with(&self, other: &ThreadLog) -> bool {
-        let times = |log: &ThreadLog, set| {
-            Vec::from_iter(log.waits().filter(|wait| wait.subject == set && wait.time > 0).map(|wait| wait.time))
-        };
-        let Some(set) = self.wait_set() else { return false };
-        let own = times(self, set);
-        let is_between = |time: &u64| own.first() < Some(time) && Some(time) < own.last();
-        times(other, set).iter().any(is_between)
     }
 }
 
@@ -144,10 +118,8 @@ struct Thread {
 }
 
 impl Thread {
-    /// The thread of `logs[index]`. The other logs show whether it belongs to a pool.
-    fn new(logs: &[ThreadLog], index: usize, from: u64, now: u64) -> Thread {
-        let log = &logs[index];
-        let peer = (0..logs.len()).find(|other| *other != index && log.shares_executor_with(&logs[*other]));
+    /// `index` is that of the log, and `peer` that of the first other thread of its pool.
+    fn new(log: &ThreadLog, index: usize, peer: Option<usize>, from: u64, now: u64) -> Thread {
         let waiting = match peer {
             Some(_) => Waiting::InTurns,
             None if log.waits().next().is_some() => Waiting::Alone,
@@ -227,7 +199,11 @@ pub struct Timing {
 
 impl Timing {
     pub fn new(logs: &[ThreadLog], from: u64, now: u64) -> Timing {
-        let mut threads = Vec::from_iter((0..logs.len()).map(|index| Thread::new(logs, index, from, now)));
+        let of_log = |log: &ThreadLog| WaitSets::new(log.waits(), matches!(log.state, ThreadState::Runs(_)));
+        let sets = Vec::from_iter(logs.iter().map(of_log));
+        let peer = |own: usize| (0..logs.len()).find(|other| *other != own && sets[own].are_shared_with(&sets[*other]));
+        let new_thread = |(index, log)| Thread::new(log, index, peer(index), from, now);
+        let mut threads = Vec::from_iter(logs.iter().enumerate().map(new_thread));
         // If every earlier end of a callback was observed, then its open span is really still running, and is exact.
         let mut end_is_observable: BTreeMap<Work, bool> = BTreeMap::new();
         for span in threads.iter().flat_map(|thread| &thread.spans).filter(|span| !span.is_open) {
