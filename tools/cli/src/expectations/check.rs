@@ -167,7 +167,7 @@ impl InterfaceCheck<'_> {
                 self.others(listed, senders.iter().filter(has_sent), part.sender());
             }
         }
-        self.counts(&interface.readers, readers, part.reader(), |reader| reader.listens_to_tf);
+        self.counts(&interface.readers, readers, part.reader(), |reader| reader.is_tf_listener);
         if *part != Part::Topic {
             self.others(&interface.readers, readers.iter(), part.reader());
             if interface.readers.0.is_empty() && readers.iter().all(|server| !server.is_lasting) {
@@ -181,9 +181,10 @@ impl InterfaceCheck<'_> {
         for (node, entry) in &listed.0 {
             let mut own = of_entry(all, listed, node);
             own.retain(|series| series.is_lasting);
+            let may_be_more = own.iter().any(|series| may_be_more(series.last()));
             let what = match own.len() {
                 0 => format!("{node} is no {role} of {name}"),
-                found if found == entry.count || (found > entry.count && may_be_more(own[0].last())) => continue,
+                found if found == entry.count || (found > entry.count && may_be_more) => continue,
                 found => format!("{node} has {} of {name} (count: {})", count(found, role), entry.count),
             };
             let key = format!("{role} {node}");

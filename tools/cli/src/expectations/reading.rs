@@ -97,7 +97,7 @@ pub struct Reader {
     pub age: Option<u64>,
     pub is_matched: bool,
     pub is_passive: bool,
-    pub listens_to_tf: bool,
+    pub is_tf_listener: bool,
 }
 
 /// What `doctor` finds wrong, whatever the limits are.
@@ -277,7 +277,7 @@ impl Reader {
             age: taken_age.max(pairing.waited(&received)),
             is_matched: !pairing.senders.is_empty(),
             is_passive: end.detail.is_passive(),
-            listens_to_tf: end.detail.type_name == TF_TYPE,
+            is_tf_listener: end.is_tf_listener(),
         }
     }
 }
