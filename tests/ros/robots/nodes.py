@@ -73,8 +73,10 @@ class RunningNode:
                                           event_callbacks=events, raw=end.kind is tf.TF)
         for name in plan.services:
             self.node.create_service(Trigger, name, functools.partial(self.answer, name))
-        self.servers = [ActionServer(self.node, Fibonacci, name, functools.partial(self.execute, name))
-                        for name in plan.actions]
+        # By default, each status message would list the goals of 15 minutes.
+        self.servers = [
+            ActionServer(self.node, Fibonacci, name, functools.partial(self.execute, name), result_timeout=1)
+            for name in plan.actions]
         self.action_clients = {name: ActionClient(self.node, Fibonacci, name) for name in plan.goals}
         # No executor spins a second node.
         self.caller = rclpy.node.Node(f"{plan.name}_calls") if plan.life == "takes no response" else self.node

@@ -90,7 +90,7 @@ fn time_in(message: &SamplePreview) -> Option<i64> {
 
 /// Whether the first field of this type is a `std_msgs/Header`.
 pub fn begins_with_header(ty: &str) -> bool {
-    const SENSORS: [&str; 18] = [
+    const SENSORS: [&str; 20] = [
         "BatteryState",
         "CameraInfo",
         "CompressedImage",
@@ -102,6 +102,7 @@ pub fn begins_with_header(ty: &str) -> bool {
         "Joy",
         "LaserScan",
         "MagneticField",
+        "MultiDOFJointState",
         "MultiEchoLaserScan",
         "NavSatFix",
         "PointCloud",
@@ -109,9 +110,10 @@ pub fn begins_with_header(ty: &str) -> bool {
         "Range",
         "RelativeHumidity",
         "Temperature",
+        "TimeReference",
     ];
     match ty.split_once("/msg/") {
-        Some(("geometry_msgs", name)) => name.ends_with("Stamped"),
+        Some(("geometry_msgs", name)) => name.ends_with("Stamped") || name == "PoseArray",
         Some(("nav_msgs", name)) => matches!(name, "Odometry" | "OccupancyGrid" | "Path" | "GridCells"),
         Some(("sensor_msgs", name)) => SENSORS.contains(&name),
         _ => false,
