@@ -1,6 +1,7 @@
 """The written check fails for each mutation that changes what a node receives, and holds again afterwards."""
 import collections
 import concurrent.futures
+import itertools
 import json
 import os
 import random
@@ -34,6 +35,11 @@ SETTLING = 1.0
 #: The limits of a file are too loose if a node was delayed for so many seconds while the file was written.
 MAX_DELAY_IN_DRAFT = 0.3
 
+#: A long run waits for a file without such a delay. After so many files, a short run tries only the mutations that no
+#: limit is needed for, so that a busy machine cannot fail it.
+DRAFTS = 3
+OF_WIRING = ("removes", "renames")
+
 #: A mutation is missed if the check passes it so often. A delay of the machine also changes what the nodes receive.
 ATTEMPTS = 3
 
@@ -51,10 +57,12 @@ class MutatedRobot:
         # No computer sees the messages between two nodes of another one, so each has its own file.
         folders = [self.running.folder, self.running.remote_folder] if robot.link else [self.running.folder]
         self.files = {folder: Path(t.work, f"{Path(folder).name}.toml") for folder in folders}
-        every = list(mutations(robot))
-        self.left = collections.deque(random.Random(seed).sample(every, min(SAMPLE, len(every))))
+        self.left = self.sample(list(mutations(robot)))
         self.misses = 0
         self.healthy_endpoints = 0
+
+    def sample(self, every: list[Mutation]) -> collections.deque[Mutation]:
+        return collections.deque(random.Random(self.seed).sample(every, min(SAMPLE, len(every))))
 
     def endpoints(self) -> int:
         return sum(len(json.loads(self.running.ask("ls", "--json", folder=it).text)["endpoints"]) for it in self.files)
@@ -62,10 +70,20 @@ class MutatedRobot:
     def receipts(self, said: Said) -> Receipts:
         return Receipts.read(self.log, said.run.begin / SECOND, said.run.end / SECOND, ALL_VIEWERS)
 
+    def has_tight_limits(self, draft: Said) -> bool:
+        return self.receipts(draft).longest_delay < MAX_DELAY_IN_DRAFT
+
+    def draft(self, folder: str) -> Said:
+        attempts = itertools.count(1)
+        return poll(lambda: self.running.ask("doctor", "--write-expectations", "4", folder=folder),
+                    lambda said: self.has_tight_limits(said) or (not IS_LONG and next(attempts) >= DRAFTS))
+
     def write_file(self) -> None:
         for folder, file in self.files.items():
-            said = poll(lambda: self.running.ask("doctor", "--write-expectations", "4", folder=folder),
-                        lambda said: self.receipts(said).longest_delay < MAX_DELAY_IN_DRAFT)
+            said = self.draft(folder)
+            if not self.has_tight_limits(said):
+                self.t.note("the machine was too busy for mutations of rates and stamps")
+                self.left = self.sample([it for it in mutations(self.running.robot) if it.name.startswith(OF_WIRING)])
             print(f"robot {self.seed}:\n{said.text}", flush=True)
             file.write_text(said.text, encoding="utf-8")
         self.healthy_endpoints = self.endpoints()
