@@ -25,8 +25,8 @@ def expecting(t: Trial, text: str) -> list[str]:
     return ["doctor", "--expect", str(file)]
 
 
-def await_answer(arguments: list[str], words: str) -> None:
-    poll(lambda: " ".join(shoal.run(*arguments).split()), lambda answer: words in answer)
+def await_answer(arguments: list[str], *parts: str) -> None:
+    poll(lambda: " ".join(shoal.run(*arguments).split()), lambda answer: all(part in answer for part in parts))
 
 
 def await_line(watch: "subprocess.Popen[str]", words: str) -> None:
@@ -119,3 +119,30 @@ def a_stamp_is_compared_with_the_clock_of_its_subscribers(t: Trial) -> None:
     await_answer(arguments, HOLDS)
     t.fork(follow, True).expect()
     await_answer(arguments, "a stamp of /point is wall time, but /follower uses simulated time")
+
+
+def simulate_without_stamps(me: Me) -> None:
+    """Publishes two simulated times that disagree, and a point whose stamp is 0."""
+    node = ros.start("simulator")
+    clocks = {ahead: node.create_publisher(Clock, "/clock", 10) for ahead in (100, 200)}
+    points = node.create_publisher(PointStamped, "/point", 10)
+    start = time.monotonic()
+
+    def send() -> None:
+        for ahead, clock in clocks.items():
+            tick = Clock()
+            tick.clock.sec = ahead + int(time.monotonic() - start)
+            clock.publish(tick)
+        points.publish(PointStamped())
+    node.create_timer(0.05, send)
+    me.tell("up")
+    ros.spin_for_ever()
+
+
+@case(cores=0.3)
+def a_stamp_of_zero_fails_although_two_clocks_disagree(t: Trial) -> None:
+    t.fork(simulate_without_stamps).expect()
+    t.fork(follow, True).expect()
+    # The rate shows that both clocks have run for a while.
+    arguments = expecting(t, "[topics.point]\nmax-stamp-offset = 1000\n[topics.clock]\nmax-rate = 2")
+    await_answer(arguments, "a stamp of /point is 0", "max-rate")

@@ -23,8 +23,11 @@ pub enum BadStamp {
 }
 
 impl BadStamp {
-    /// What is wrong with a stamp that `sender` has sent. `None` if several nodes publish `/clock`.
+    /// What is wrong with a stamp that `sender` has sent. If several nodes publish `/clock`, only 0 is wrong.
     pub fn of(stamp: Stamp, sender: Endpoint<'_>) -> Option<BadStamp> {
+        if stamp.is_zero && is_off(stamp) {
+            return Some(BadStamp::Zero);
+        }
         let clocks = || sender.domain.endpoints(Kind::Publisher, CLOCK);
         if clocks().filter(|clock| clock.sent().per_second > 1.0).count() > 1 {
             return None;
@@ -33,9 +36,7 @@ impl BadStamp {
         let readers = sender.domain.endpoints(Kind::Subscription, &sender.detail.name);
         let nodes = readers.filter(|end| has_clock && Role::of(*end) != Role::Tool && end.has_client_library());
         let other = nodes.filter(|end| uses_other_clock(*end, stamp)).min_by_key(|end| Role::of(*end));
-        if stamp.is_zero && is_off(stamp) {
-            Some(BadStamp::Zero)
-        } else if let Some(reader) = other {
+        if let Some(reader) = other {
             Some(BadStamp::OtherClock(stamp.clock, reader.started_node()))
         } else {
             is_off(stamp).then_some(BadStamp::Off(stamp.age))
