@@ -66,7 +66,10 @@ impl Peers {
     fn open_with(&self, open: Open, context: u64, segment: u16) -> std::result::Result<View, OpenError> {
         let name = ContextFile::Segment(segment).name(context);
         match (open(&self.dir, &name), &self.registry) {
-            (Err(OpenError::Missing { .. }), Some(registry)) if registry.file_check().may_recover(context, &name) => {
+            // A marker shows that no file was removed, and spares the slow search in the owner's open files.
+            (Err(OpenError::Missing { .. }), Some(registry))
+                if !self.dir.is_system_v(&name) && registry.file_check().may_recover(context, &name) =>
+            {
                 open(&self.dir, &name)
             }
             (opened, _) => opened,
