@@ -88,7 +88,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/as-root
         with:
@@ -240,10 +239,11 @@ jobs:
     timeout-minutes: 60
     steps:
       # Without git, the checkout would have no commit to pack.
-      - run: apt-get -q update && apt-get -q install -y --no-install-recommends ca-certificates git
+      - run: apt-get -q update && apt-get -q install -y --no-install-recommends ca-certificates curl git
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: dtolnay/rust-toolchain@stable
       - run: |
           git config --global --add safe.directory "$PWD"
           packaging/check --install

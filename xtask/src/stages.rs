@@ -40,7 +40,7 @@ impl Stage {
 /// Which flags of `cargo xtask test` run a stage.
 #[derive(Copy, Clone, PartialEq, Debug)]
 pub enum Set {
-    /// Runs without a flag. It needs no root, Docker, git history or Zenoh.
+    /// Runs without a flag. It needs no root, Docker or Zenoh.
     Default,
     /// `--gate` and `--all`, and at full size `--long`.
     Tests,
