@@ -87,6 +87,6 @@ register_rmw_implementation(
 ament_package()
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "ROS 2 middleware for many nodes on one Linux computer
 Nodes find each other, exchange samples, call services and read latched history
-through shared memory. There is no daemon and no network. Select it with
+through shared memory. There is no daemon. Select it with
 RMW_IMPLEMENTATION=rmw_shoal.")
 include(packaging/debian/package.cmake)

@@ -26,7 +26,8 @@ const PREFIX: &str = "rmw_shoal/";
 
 /// Advice for a user whose nodes have different `/dev/shm`.
 pub const HOW_TO_SHARE: &str = "give all of them the same /dev/shm (docker run --ipc=host); --net=host is not enough. To \
-                                keep them apart on purpose, set SHOAL_DIR=/dev/shm or different ROS_DOMAIN_IDs";
+                                keep them apart on purpose, set different ROS_DOMAIN_IDs, or SHOAL_DIR=/dev/shm, which \
+                                limits messages to the size of /dev/shm";
 
 /// Identifies the `/dev/shm` and the container of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

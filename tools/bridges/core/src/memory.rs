@@ -35,8 +35,8 @@ pub struct MemoryQuotas {
 }
 
 impl MemoryQuotas {
-    /// `size` is the size of the file system, `quota` the user's limit for each peer, and `max_message` the limit for
-    /// one message, all in bytes. By default one peer may use half of the file system, and all together three quarters.
+    /// `size` is the domain's memory limit, `quota` the user's limit for each peer, and `max_message` the limit for one
+    /// message, all in bytes. By default one peer may use half of `size`, and all together three quarters.
     pub fn new(size: u64, quota: Option<u64>, max_message: usize, rejections: Arc<Rejections>) -> Arc<Self> {
         let of_each = quota.unwrap_or(size / 2);
         Arc::new(Self { held: Mutex::default(), of_each, of_all: of_each.max(size / 4 * 3), max_message, rejections })

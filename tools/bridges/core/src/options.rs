@@ -115,7 +115,7 @@ pub struct Quotas {
     pub name: usize,
     /// The size of one message in bytes.
     pub message: usize,
-    /// The shared memory that the peer's messages may occupy, in bytes. `None`: half of the file system.
+    /// The shared memory that the peer's messages may occupy, in bytes. `None`: half of the memory limit.
     pub memory: Option<u64>,
 }
 

@@ -80,7 +80,7 @@ pub struct Settings {
     /// After how long a silent link counts as lost (default: 10)
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
     pub link_timeout: Option<Seconds>,
-    /// What each peer may use: entities=25000, name=2K, message=256M, or memory (default: half of /dev/shm)
+    /// What each peer may use: entities=25000, name=2K, message=256M, or memory (default: half of the memory limit)
     #[arg(long, value_name = "KEY=VALUE")]
     pub quota: Vec<Text<Quota>>,
     /// The domain ID on the network (default: the same as here)

@@ -313,7 +313,7 @@ impl Echo<'_> {
         self.reported_losses = total;
         if new > 0 {
             let lost = count(new as usize, "message");
-            eprintln!("{lost} skipped: the output or a bridge is slower than the topic, or /dev/shm is short");
+            eprintln!("{lost} skipped: the output or a bridge is slower than the topic, or shared memory is short");
         }
     }
 }

@@ -71,8 +71,8 @@ impl Reporter {
         for (topic, dropped) in &report.losses.dropped {
             let lost = count(*dropped as usize, "message");
             self.print(&format!(
-                "{topic} lost {lost}: the recorder, its disk or a bridge was too slow, or /dev/shm was short; try \
-                 --buffer, --compression or fewer topics"
+                "{topic} lost {lost}: the recorder, its disk or a bridge was too slow, or shared memory was short; \
+                 try --buffer, --compression or fewer topics"
             ));
         }
         if !self.quiet {

@@ -93,7 +93,7 @@ impl Copying {
             }
             (Copying::OutOfMemory, _) => {
                 "It asks for zero-copy, but copies, because held messages or the history fill the publisher's share \
-                 of /dev/shm: keep fewer messages, or enlarge /dev/shm."
+                 of shared memory: keep fewer messages, or raise the limit that `shoal doctor -v` shows."
             }
             (Copying::UnknownReason, _) => {
                 "It asks for zero-copy, but copied its last message. Its context may hold 56 messages already, or the \
