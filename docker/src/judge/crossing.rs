@@ -7,9 +7,12 @@
 //! A bridge that falls behind by more ended processes than their budget allows loses their last samples, and logs that.
 //! The reader then has to count those samples too, but none that it has received.
 
-use super::droppable::{BEYOND_BUDGET, Droppable, Flow};
+use super::droppable::{Droppable, Flow};
 use crate::note::{Event, Record};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// What a bridge logs when ended publishers were dropped before it had read them.
+const BEYOND_BUDGET: &str = "too many of their publishers have ended";
 
 /// The number of the last sample of each flow.
 pub type Sent = BTreeMap<Flow, u64>;
@@ -41,7 +44,7 @@ impl LastSamples {
         let warnings = Vec::from_iter(output.lines().filter(|line| line.contains(BEYOND_BUDGET)));
         let mut flows = self.clone();
         for sent in [&mut flows.certain, &mut flows.possible] {
-            sent.retain(|(topic, _), _| warnings.iter().any(|line| line.contains(&format!(" {topic} "))));
+            sent.retain(|(topic, _), _| warnings.iter().any(|line| line.contains(&format!("{topic:?}"))));
         }
         flows
     }
@@ -174,7 +177,7 @@ mod tests {
             let count = Record { life: 1, what: Event::Lost { topic: "/a".into(), total } };
             let mut records = records(numbers) + &serde_json::to_string(&count).expect("plain data");
             records += &format!("\n[WARN] a subscription of /a has lost messages, {WARNING}");
-            let output = format!("shoal bridge: a subscription of {logged} has lost messages, {BEYOND_BUDGET}");
+            let output = format!("shoal bridge: {logged:?}: lost messages (at least 1 so far): {BEYOND_BUDGET}");
             let crossing = Crossing::allowing(&records, &Droppable::default(), &sent.beyond_budget(&output));
             let faults = crossing.faults;
             assert_eq!(faults.is_empty(), is_right, "{logged}, {numbers:?}, {total} lost: {faults:?}");

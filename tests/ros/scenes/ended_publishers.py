@@ -45,6 +45,16 @@ def stalled_bridge(stage: Stage, host: Host) -> Iterator[None]:
 @case("ended-behind-bridge", cores=1)
 def ended_behind_bridge(stage: Stage) -> None:
     """A bridge, `why` and the remote subscription count the messages of publishers that the bridge never read."""
+    end_publishers_during_stall(stage, stalled="robot")
+
+
+@case("ended-before-answer", cores=1)
+def ended_before_answer(stage: Stage) -> None:
+    """The same holds for publishers that the bridge has seen, and that are dropped before the other bridge answers."""
+    end_publishers_during_stall(stage, stalled="laptop")
+
+
+def end_publishers_during_stall(stage: Stage, stalled: str) -> None:
     def dropped() -> int:
         return sum(topic["dropped"] for topic in stage.status(robot)[0]["topics"] if topic["name"] == "/events")
 
@@ -58,8 +68,9 @@ def ended_behind_bridge(stage: Stage) -> None:
     talker.expect(1, "matched", "/events")
     send(talker, listener, "/events", 0)
     numbers = range(1, 201)
-    with stalled_bridge(stage, robot):
-        talker.do("flash", "/events", *numbers)
+    with stalled_bridge(stage, robot if stalled == "robot" else laptop):
+        for number in numbers:
+            talker.do("flash", "/events", number)
     listener.until(lambda received: numbers[-1] in received[0], "received", "/events")
     # The bridge has caught up when the proxies of the ended publishers are gone.
     listener.expect(1, "publishers_of", "/events")
@@ -73,7 +84,25 @@ def ended_behind_bridge(stage: Stage) -> None:
     stage.check(lost >= missed, f"the remote subscription has missed {missed} messages, but counts only {lost} as lost")
     stage.check(lost <= missed, f"the remote subscription counts {lost - missed} more messages than it has missed")
     answer = why(talker, "/events")
-    stage.check(f"lost messages (at least {missed} so far)" in answer, f"after {missed} losses, why answers {answer}")
+    expected = f"lost messages (at least {missed} so far): too many of their publishers have ended"
+    stage.check(expected in answer, f"after {missed} losses, why answers {answer}")
+
+
+@case("dds-ended-while-waiting", cores=1)
+def ended_while_waiting(stage: Stage) -> None:
+    """The DDS bridge names the cause if publishers are dropped while their messages wait for a rate limit."""
+    robot, laptop, _ = robot_and_laptop(stage)
+    robot.configure("mount -o remount,size=16m /dev/shm")
+    start_bridge(stage, robot, ["--topic", "/events,rate=20,congestion=block"])
+    talker, listener = Agent(stage, robot, "talker"), Agent(stage, laptop, "listener")
+    connect(talker, listener, "/events", {})
+    for number in range(200):
+        talker.do("flash", "/events", number)
+
+    def missing() -> str:
+        answer = why(talker, "/events")
+        return "" if "too many of their publishers have ended" in answer else f"`shoal why` answers {answer}"
+    stage.wait(missing)
 
 
 @case("ended-stream")

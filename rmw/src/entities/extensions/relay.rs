@@ -144,6 +144,12 @@ impl Relay {
         self.reader.confirm(publisher, None, u64::MAX);
     }
 
+    /// Whether a publisher has ended, and its samples were freed. Before the relay has confirmed all of them, that
+    /// happens only beyond the budget of ended publishers.
+    pub fn is_freed(&self, publisher: SlotId) -> bool {
+        self.context().registry().graph().slot_state(publisher).is_none()
+    }
+
     /// The QoS profile of a publisher, even if that publisher has left with unread samples.
     pub fn qos_of(&self, publisher: SlotId) -> Option<Qos> {
         self.context().registry().graph().detail(publisher).map(|detail| detail.qos)

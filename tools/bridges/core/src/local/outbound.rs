@@ -31,6 +31,9 @@ pub const NOTABLE_WAIT: Duration = Duration::from_millis(100);
 pub const BACKLOG_WARNING: &str = "a new volatile subscription may get messages from before its start, which have waited \
                                    for a rate limit, a slow link or another subscription. Set max-age if they are commands";
 
+/// The reason for the loss of messages whose publisher [was freed](Relay::is_freed).
+pub const BEYOND_BUDGET: &str = "too many of their publishers have ended before the bridge read them";
+
 /// The relays of a topic, by the IDs of the remote subscriptions.
 pub type Relays<Id> = BTreeMap<Id, Relay>;
 
@@ -170,9 +173,14 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
         self.reported = self.lost;
         if lost > 0 {
             counter.add(Traffic::dropped(lost));
-            self.losses.report(now, topic, lost, "too many of their publishers have ended before the bridge read them");
+            self.report_freed(now, topic, lost);
         }
         lost
+    }
+
+    /// Reports, without counting them, messages that were lost because their publisher [was freed](Relay::is_freed).
+    pub fn report_freed(&mut self, now: Time, topic: &str, count: u64) {
+        self.losses.report(now, topic, count, BEYOND_BUDGET);
     }
 
     /// Removes a subscription. Returns the publishers that no subscription matches any more.

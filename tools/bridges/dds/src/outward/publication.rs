@@ -20,7 +20,7 @@ use crate::warnings::{Warning, Warnings};
 use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::leases::Heartbeat;
-use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
+use shoal_bridge_core::local::outbound::{BEYOND_BUDGET, LocalPublisher, Relays, Sending};
 use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::memory::history;
@@ -277,7 +277,7 @@ impl Publication {
         if !self.is_behind() {
             self.overload.record_empty();
         }
-        self.report(now, &mirror, state);
+        self.report(now, &mirror, relay, state);
         let has_asserted = self.heartbeat.as_mut().is_some_and(|heartbeat| heartbeat.has_asserted(now, &ring));
         if has_asserted {
             mirror.writer.lock().assert_liveliness()?;
@@ -286,7 +286,7 @@ impl Publication {
     }
 
     /// Reports the warnings, the progress and the losses of one call of [`send`](Self::send).
-    fn report(&mut self, now: Time, mirror: &Mirror, state: &TopicState) {
+    fn report(&mut self, now: Time, mirror: &Mirror, relay: &Relay, state: &TopicState) {
         if self.backlog.has_leaked(now, &**mirror.writer.lock()) {
             self.warnings.report(now, &state.topic, Warning::BacklogForNewReader);
         }
@@ -296,7 +296,9 @@ impl Publication {
         self.record_progress(&state.checkpoint);
         let dropped = self.count_dropped(&state.counter);
         let policy = state.budget.policy;
-        if !policy.is_limited() && policy.max_age.is_none() {
+        if dropped > 0 && relay.is_freed(self.publisher.progress.slot) {
+            self.losses.report(now, &state.topic, dropped, BEYOND_BUDGET);
+        } else if !policy.is_limited() && policy.max_age.is_none() {
             self.losses.report(now, &state.topic, dropped, self.overload.reason());
         }
     }

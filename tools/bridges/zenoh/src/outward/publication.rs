@@ -174,6 +174,11 @@ impl Publication {
         self.local.progress.has_left
     }
 
+    /// See [`Relay::is_freed`].
+    pub(super) fn is_freed(&self, relays: &Relays<Id>) -> bool {
+        self.local.relays(relays).any(|relay| relay.is_freed(self.local.progress.slot))
+    }
+
     /// See [`FeedSender::add_losses`]. Returns false if the publisher has no feed.
     pub(super) fn add_losses(&mut self, count: u64) -> bool {
         let Transport::Feed(_, feed) = &mut self.transport else { return false };

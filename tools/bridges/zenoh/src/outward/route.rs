@@ -170,7 +170,9 @@ impl Route {
             let confirmed = publication.on_frame(now, frame, &self.outbound.relays, path);
             let replaced = publication.dropped_by_link(confirmed.dropped);
             self.counter.add(confirmed);
-            if replaced > 0 {
+            if confirmed.dropped > 0 && publication.is_freed(&self.outbound.relays) {
+                self.outbound.report_freed(now, &self.destination.name, confirmed.dropped);
+            } else if replaced > 0 {
                 self.report_replaced(now, replaced, links);
             }
             self.due = Some(now);
