@@ -86,12 +86,13 @@ fn pass_on(context: &Arc<Context>, from: &str, to: &str, left: &Arc<AtomicUsize>
 fn callbacks_that_send_to_themselves_or_in_a_circle_do_not_hold_up_the_first_sender() {
     let domain = domain();
     let context = context(domain);
-    for ring in [vec!["/a"], vec!["/a", "/b", "/c"]] {
+    // The rings share no topic, because the last call of the first ring may still send after `drop`.
+    for ring in [vec!["/self"], vec!["/a", "/b", "/c"]] {
         let left = Arc::new(AtomicUsize::new(usize::MAX));
         let next = ring.iter().cycle().skip(1);
         let passing: Vec<_> = ring.iter().zip(next).map(|(from, to)| pass_on(&context, from, to, &left)).collect();
         // If the sender made all the calls itself, this would never return.
-        send(&publisher(&node(&context, "n"), "/a", depth(10)), *b"x");
+        send(&publisher(&node(&context, "n"), ring[0], depth(10)), *b"x");
         until("10,000 calls", || left.load(Ordering::Relaxed) < usize::MAX - 10_000);
         left.store(0, Ordering::Relaxed);
         drop(passing);
