@@ -18,7 +18,7 @@ use std::time::Duration;
 const NAME: &str = "qemu-system";
 
 const NO_ROS: &str = "it reads the types of an installed ROS 2, and the emulated machine has none";
-const LARGE_PAGES: &str = "with pages of 16 KiB, no process can free a buffer below 32 KiB";
+const LARGE_PAGES: &str = "it counts on pages of 4 KiB, because eviction frees only whole pages";
 const MANY_FILES: &str = "repairing so many damaged files is too slow under emulation";
 
 const EMULATOR: Emulator = Emulator {
@@ -28,6 +28,8 @@ const EMULATOR: Emulator = Emulator {
         ("topic::installed::tests::every_installed_type_has_the_hash_that_its_package_says", NO_ROS),
         ("topic::installed::tests::installed_services_and_actions_have_the_hashes_that_their_packages_say", NO_ROS),
         ("memory::small_queues::a_burst_is_kept_when_the_bursts_of_other_topics_have_been_read", LARGE_PAGES),
+        ("memory::history::an_idle_history_of_small_messages_leaves_most_of_the_memory_to_others", LARGE_PAGES),
+        ("memory::shortage::small_messages_for_a_stalled_recorder_leave_other_queues_half_of_their_room", LARGE_PAGES),
         ("repair::tests::a_file_that_is_cut_anywhere_keeps_every_message_before_the_cut", MANY_FILES),
         ("repair::tests::a_file_with_a_changed_byte_loses_no_other_messages", MANY_FILES),
     ],
