@@ -70,7 +70,7 @@ NO_ENTRY = (
     "ROS_AUTOMATIC_DISCOVERY_RANGE=", "ROS_DISTRO is not set", "ROS_LOCALHOST_ONLY=1", "with ROS_",
     "an XML profile of Fast DDS", "this computer has no IPv4", "Bulk data can delay", "The bridge does not notice",
     "has asked for some of them", ". The kernel has dropped", "If that is the same node", "a local endpoint is not",
-    "…. Messages that Zenoh has not",
+    "…. Messages that Zenoh has not", "and computers that name it",
     # The Zenoh bridge.
     "it was answered before", "the service has left", "without BBR", "this computer does not have that",
     " with the certificate of", "; if it uses TLS", "messages wait for this link",

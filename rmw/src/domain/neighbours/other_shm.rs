@@ -110,7 +110,7 @@ pub(super) fn advertise(root: &Path, domain: u64, is_first: bool) -> Option<Unix
     } else if others.iter().any(|(_, other)| other.container != own.container) {
         log::warn!(
             "other nodes of domain {domain} on this network have another /dev/shm, so they and the nodes of this \
-             process do not see each other: {HOW_TO_SHARE}"
+             process do not see each other without a bridge: {HOW_TO_SHARE}"
         );
     } else if is_first && is_separate_container() {
         log::info!(

@@ -64,11 +64,12 @@ impl Environment {
 
     /// If a variable keeps the bridge from discovering other computers: a sentence that explains that to the user.
     pub(crate) fn discovery_warning(&self) -> Option<String> {
-        let peers = if self.discovery.static_peers.is_empty() { "" } else { " and ROS_STATIC_PEERS" };
+        let peers = if self.discovery.static_peers.is_empty() { "" } else { ", ROS_STATIC_PEERS," };
+        let reach = "and computers that name it as a peer";
         let effect = match self.discovery.range {
-            _ if self.is_localhost_only => "ROS_LOCALHOST_ONLY=1 limits discovery to this computer".to_owned(),
+            _ if self.is_localhost_only => format!("ROS_LOCALHOST_ONLY=1 limits discovery to this computer {reach}"),
             DiscoveryRange::Localhost => {
-                format!("ROS_AUTOMATIC_DISCOVERY_RANGE=LOCALHOST limits discovery to this computer{peers}")
+                format!("ROS_AUTOMATIC_DISCOVERY_RANGE=LOCALHOST limits discovery to this computer{peers} {reach}")
             }
             DiscoveryRange::Off => "ROS_AUTOMATIC_DISCOVERY_RANGE=OFF turns discovery off".to_owned(),
             DiscoveryRange::Subnet | DiscoveryRange::SystemDefault => return None,

@@ -225,7 +225,7 @@ fn has_taken_few(end: Endpoint<'_>) -> bool {
 pub fn other_shm(domain: u64) -> Finding {
     let what = format!(
         "nodes of domain {domain} on this network have another /dev/shm than this shell, as in a container, so they \
-         and the nodes here do not see each other"
+         and the nodes here do not see each other without a bridge"
     );
     note(what, HOW_TO_SHARE).cause(Cause::OtherShm)
 }

@@ -109,8 +109,8 @@ fn peers(domain_id: &str, status: &Status) -> Finding {
     } else if let Some(dds) = &status.dds {
         let id = dds.domain;
         let advice = format!(
-            "a peer needs ROS_DOMAIN_ID={id}, and a network and firewalls that pass UDP multicast. Without multicast, \
-             list the peers in the bridge's ROS_STATIC_PEERS"
+            "a peer needs ROS_DOMAIN_ID={id}, and a network and firewalls that pass UDP multicast (docker run \
+             --net=host). Without multicast, list the peers in the bridge's ROS_STATIC_PEERS"
         );
         note(what, advice)
     } else {
