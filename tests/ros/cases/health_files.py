@@ -118,7 +118,7 @@ def a_stamp_is_compared_with_the_clock_of_its_subscribers(t: Trial) -> None:
     arguments = expecting(t, "[topics.point]\nmax-gap = 30\nmax-stamp-offset = 30")
     await_answer(arguments, HOLDS)
     t.fork(follow, True).expect()
-    await_answer(arguments, "a stamp of /point is wall time, but /follower uses simulated time")
+    await_answer(arguments, "a stamp of /point from /simulator is wall time, but /follower uses simulated time")
 
 
 def simulate_without_stamps(me: Me) -> None:
@@ -145,4 +145,4 @@ def a_stamp_of_zero_fails_although_two_clocks_disagree(t: Trial) -> None:
     t.fork(follow, True).expect()
     # The rate shows that both clocks have run for a while.
     arguments = expecting(t, "[topics.point]\nmax-stamp-offset = 1000\n[topics.clock]\nmax-rate = 2")
-    await_answer(arguments, "a stamp of /point is 0", "max-rate")
+    await_answer(arguments, "a stamp of /point from /simulator is 0", "max-rate")

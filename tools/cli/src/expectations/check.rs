@@ -280,17 +280,23 @@ impl InterfaceCheck<'_> {
             let what = format!("shoal knows no header in the type of {name}{from}");
             self.add(&format!("header{from}"), what).advice = "remove frame and max-stamp-offset from the file".into();
         }
-        let headers = Headers::of(senders);
+        for sender in senders {
+            self.headers(from, limits, sender);
+        }
+    }
+
+    fn headers(&mut self, from: &str, limits: &Limits, sender: &Series<'_, Sender>) {
+        let (name, node, headers) = (&self.id.1, &sender.node().name, Headers::of(&[sender]));
         if let Some(expected) = &limits.frame
             && let Some(frame) = headers.frames.iter().find(|frame| frame.trim() != expected)
         {
-            let what = format!("the messages of {name}{from} have the frame \"{frame}\" (frame: \"{expected}\")");
+            let what = format!("the messages of {name} from {node} have the frame \"{frame}\" (frame: \"{expected}\")");
             self.add(&format!("frame{from}"), what);
         }
         if let Some(limit) = limits.max_stamp_offset {
             let offset = headers.offset.filter(|offset| offset.unsigned_abs() > limit).map(off_the_clock);
             if let Some(words) = headers.bad_stamp.map(BadStamp::words).or(offset) {
-                let what = format!("a stamp of {name}{from} is {words} (max-stamp-offset: {})", latency(limit));
+                let what = format!("a stamp of {name} from {node} is {words} (max-stamp-offset: {})", latency(limit));
                 self.add(&format!("max-stamp-offset{from}"), what);
             }
         }

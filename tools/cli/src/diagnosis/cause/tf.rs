@@ -35,11 +35,12 @@ pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     if tree.unseen.is_empty() && !tree.edges.is_empty() {
         found.extend(several_roots(&tree, topic.domain));
     }
-    found.extend(sensors(topic.domain, &tree.namespace).find_map(|sensor| unusable_frame(&tree, sensor)));
     found.extend(tree.rejected.iter().map(rejected));
     found.extend(cycle(&tree));
     found.extend(tree.edges.iter().filter_map(bad_stamp));
     found.extend(tree.edges.iter().filter_map(stopped));
+    // A failed lookup comes after its possible causes, because a report shows only the first of similar findings.
+    found.extend(sensors(topic.domain, &tree.namespace).find_map(|sensor| unusable_frame(&tree, sensor)));
     if is_asked && !tree.edges.iter().any(|edge| edge.has_stopped) {
         found.extend(topic.senders.iter().filter_map(|publisher| fallen_rate(*publisher)));
     }
