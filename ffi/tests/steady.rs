@@ -161,14 +161,19 @@ fn publishing_to_a_running_receiver_makes_no_system_call() {
 
 #[test]
 fn publishing_and_taking_touch_no_new_page_once_warm() {
-    for length in LENGTHS {
+    let faults_when_warm = |length| {
         let world = World::new();
         let mut topic = Topic::new(&world, length);
         topic.both(WARM_UP);
         let before = faults();
         topic.both(1000);
-        // A page that the kernel took away meanwhile (memory pressure, migration) comes back by a fault.
-        assert!(faults() - before < 10, "{} page faults in 1000 rounds of {length} bytes", faults() - before);
+        faults() - before
+    };
+    for length in LENGTHS {
+        // A page that the kernel takes away (memory pressure, migration) comes back by a fault. That spoils one
+        // measurement, whereas a new page of the plugin shows in each.
+        let counts = [length; 5].map(faults_when_warm);
+        assert!(counts.contains(&0), "{counts:?} page faults in 1000 rounds of {length} bytes");
     }
 }
 
