@@ -93,7 +93,7 @@ def ended_while_waiting(stage: Stage) -> None:
     """The DDS bridge names the cause if publishers are dropped while their messages wait for a rate limit."""
     robot, laptop, _ = robot_and_laptop(stage)
     robot.configure("mount -o remount,size=16m /dev/shm")
-    start_bridge(stage, robot, ["--topic", "/events,rate=20,congestion=block"])
+    start_bridge(stage, robot, ["--topic", "/events,rate=2,congestion=block"])
     talker, listener = Agent(stage, robot, "talker"), Agent(stage, laptop, "listener")
     connect(talker, listener, "/events", {})
     for number in range(200):
